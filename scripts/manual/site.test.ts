@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { posix } from 'node:path';
 import t from 'tap';
-import { PAGES_FILE, type Page, searchOf } from '../../packages/cli/src/sdk/manual/search.ts';
+import { createSearch, PAGES_FILE, type Page } from '../../packages/cli/src/sdk/manual/search.ts';
 import { allFiles, read, withoutComments } from '../../tests/architecture/sources.ts';
 import { FORMER_PATHS } from './former-paths.ts';
 import { fileOf, render } from './markdown.ts';
@@ -65,7 +65,7 @@ t.test('every page and anchor that a program, a Nix module or an alert names is 
 });
 
 t.test('the search puts the right page first', async (t) => {
-  const search = searchOf(pages);
+  const search = createSearch(pages);
   const wanted = {
     'restore a VM': 'docs/guides/backups.md',
     'how do I restore VMs?': 'docs/guides/backups.md',
@@ -85,7 +85,7 @@ t.test('the search puts the right page first', async (t) => {
 });
 
 t.test("a question in a Proxmox user's words finds its guide among the first three hits", async (t) => {
-  const search = searchOf(pages);
+  const search = createSearch(pages);
   const wanted = {
     'how do I pass through a GPU': 'passthrough',
     'USB passthrough zigbee stick': 'passthrough',

@@ -4,7 +4,7 @@ import { mkdir, open, readdir, readFile, rm, stat, truncate, writeFile } from 'n
 import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { readBackup } from '@n3x/agent/backups/download';
-import { intoImages } from '@n3x/agent/backups/image-writer';
+import { writeIntoImages } from '@n3x/agent/backups/image-writer';
 import { PIECE_BYTES } from '@n3x/agent/backups/piece-list';
 import type { Image } from '@n3x/agent/backups/pieces';
 import { pooledFile, sampleManifest, testBackups } from '@n3x/agent/backups/test-backups';
@@ -98,7 +98,9 @@ async function besidePlain(directory: string, path: string, image: Image): Promi
     let id = '';
     times.backup.n3x[turn] = await secondsOf(async () => ({ id } = await save(image)));
     const copy = await emptyImage(join(home, 'copy'), image.bytes);
-    times.restore.n3x[turn] = await secondsOf(() => intoImages([copy], (piece) => readBackup(restic, id, { piece })));
+    times.restore.n3x[turn] = await secondsOf(() =>
+      writeIntoImages([copy], (piece) => readBackup(restic, id, { piece })),
+    );
     await must(['cmp', path, copy], SLOW);
   }
   return Object.entries({ 'first backup': times.backup, restore: times.restore }).flatMap(([what, { n3x, plain }]) => {

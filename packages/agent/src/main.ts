@@ -3,11 +3,11 @@ import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import { Command, Option } from 'commander';
 import { N3X_VERSION } from './base/version.ts';
-import { checkConfig, loadConfig, underName } from './config/load.ts';
+import { checkConfig, loadConfig, withMemberName } from './config/load.ts';
 import { Daemon } from './daemon/daemon.ts';
 import { EXIT_CONFIG, exitCode, startExitCode } from './daemon/exit-code.ts';
 import { createJournal, type Journal } from './daemon/journal.ts';
-import { askForPatience, notifyService, serveWatchdog } from './daemon/service-notify.ts';
+import { keepExtendingTimeout, notifyService, serveWatchdog } from './daemon/service-notify.ts';
 import { addOfflineVerbs } from './recovery/command-line.ts';
 import { readIdentity } from './store/identity.ts';
 import { installedName } from './store/installed.ts';
@@ -22,7 +22,7 @@ interface Flags {
   readonly checkConfig?: boolean;
 }
 
-function complain(error: unknown): void {
+function printError(error: unknown): void {
   process.stderr.write(`n3xd: ${describeError(error)}\n`);
 }
 
@@ -52,7 +52,7 @@ async function run(path: string): Promise<void> {
   const configured = await loadConfig(path);
   const identity = await readIdentity(join(configured.config.dataDir, 'identity.json'));
   const given = configured.values.name ?? (await installedName(configured.config.dataDir));
-  const loaded = underName(configured, identity?.cluster?.name ?? given);
+  const loaded = withMemberName(configured, identity?.cluster?.name ?? given);
   const { log, name } = loaded.config;
   const journal: Journal = createJournal({ level: log.level, format: log.format, host: name }, () => process.exit(1));
   const fail = (event: string) => (error: unknown) =>
@@ -60,13 +60,13 @@ async function run(path: string): Promise<void> {
   process.on('uncaughtException', fail('daemon.defect'));
   process.on('unhandledRejection', fail('daemon.defect'));
   const manager = { journal };
-  const started = askForPatience(manager);
+  const started = keepExtendingTimeout(manager);
   const daemon = await Daemon.start(loaded, journal);
   started();
   const stop = async (signal: string): Promise<void> => {
     journal.log('info', 'daemon.stopping', { signal });
     void notifyService('STOPPING=1', manager);
-    const stopped = askForPatience(manager);
+    const stopped = keepExtendingTimeout(manager);
     await daemon.shutDownGuests();
     stopped();
     const late = () => {
@@ -122,7 +122,7 @@ program
   .action(async (_: unknown, self: Command) => {
     const { diagnose } = await import('./daemon/offline-diagnosis.ts');
     const { output, code } = await diagnose(self.optsWithGlobals()).catch(fail);
-    // A late check may still run.
+    // Exit explicitly, because a check that timed out may still be running.
     process.stdout.write(output, () => process.exit(code));
   });
 program
@@ -144,6 +144,6 @@ function fail(error: unknown): never {
 }
 
 function end(error: unknown, code: number): never {
-  complain(error);
+  printError(error);
   process.exit(code);
 }

@@ -1,31 +1,36 @@
-/** The program's entry: joins {@link run} to this process. */
+/** The entry point of n3xctl: connects {@link run} to this process's streams and signals. */
 import { run } from './program.ts';
 
 const interrupt = new AbortController();
 const interrupted = (): void => {
   interrupt.abort();
-  // Whatever still holds the process after an interrupt is not worth waiting for.
+  // Exit after half a second, even if something still keeps the process alive.
   setTimeout(() => process.exit(130), 500).unref();
 };
 process.once('SIGINT', interrupted);
-/** Signals that a command which runs another one passes on. */
-const PASSED_ON = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
+/** The signals that `takeSignals` hands to a command, for example to forward them to a child process. */
+const FORWARDED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'] as const;
 
+/** Sends the signals to `handler` instead of the default handling. Returns a function that restores the default. */
 function takeSignals(handler: (signal: NodeJS.Signals) => void): () => void {
   process.removeListener('SIGINT', interrupted);
-  for (const signal of PASSED_ON) process.on(signal, handler);
+  for (const signal of FORWARDED_SIGNALS) process.on(signal, handler);
   return () => {
-    for (const signal of PASSED_ON) process.removeListener(signal, handler);
+    for (const signal of FORWARDED_SIGNALS) process.removeListener(signal, handler);
     process.once('SIGINT', interrupted);
   };
 }
 
+/**
+ * Makes the first signal abort the command without forcing an exit, until the result is disposed. That gives the
+ * command time to clean up.
+ */
 function delayExit(): Disposable {
-  const giveBack = takeSignals(() => {
-    giveBack();
+  const restoreSignals = takeSignals(() => {
+    restoreSignals();
     interrupt.abort();
   });
-  return { [Symbol.dispose]: () => (interrupt.signal.aborted ? interrupted() : giveBack()) };
+  return { [Symbol.dispose]: () => (interrupt.signal.aborted ? interrupted() : restoreSignals()) };
 }
 
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {

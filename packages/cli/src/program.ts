@@ -14,7 +14,10 @@ import { flagMeant, NEEDLESS_FLAGS, unknownCommand } from './verbs/unknown-comma
 
 const EXIT_CODE_HELP = EXIT_CODE_MEANINGS.map(([code, meaning]) => `  ${code}  ${meaning}`).join('\n');
 
-/** Commander answers `vm reboot --help` with the help of `vm`, as if the verb existed. */
+/**
+ * Throws if help is requested for an unknown verb. Otherwise Commander would answer `vm reboot --help` with the help of
+ * `vm`, as if the verb existed.
+ */
 function refuseUnknownVerb(noun: Command): string {
   const [word = '-'] = noun.args;
   const takesWords = noun.commands.length === 0 || noun.registeredArguments.length > 0;
@@ -56,7 +59,10 @@ export function buildProgram(terminal: Terminal, first?: string, versionFlags = 
   return program;
 }
 
-/** The command that the words name. The words after it, and options with their values, name none. */
+/**
+ * Finds the command that the arguments name. Words that are not subcommands, such as options and their values, are
+ * skipped.
+ */
 function namedCommand(program: Command, argv: readonly string[]): Command {
   let command = program;
   for (const word of argv) {
@@ -66,7 +72,10 @@ function namedCommand(program: Command, argv: readonly string[]): Command {
   return command;
 }
 
-/** How the command is written, for a line of which a part is missing or too much; undefined for other mistakes. */
+/**
+ * Returns a hint for a usage error: the command's usage for missing or excess arguments, or advice on an unknown
+ * option. Undefined if there is none.
+ */
 function usageHint(code: string, message: string, command: Command): string | undefined {
   const usage = command.createHelp().commandUsage(command);
   if (code === 'commander.excessArguments' && command.name() === 'migrate') return `usage: ${usage} --to HOST`;
@@ -83,7 +92,7 @@ function usageHint(code: string, message: string, command: Command): string | un
   return `if ${option} belongs to the command to run, write -- before that command: ${usage}`;
 }
 
-/** The verbs of the same noun that have the option. */
+/** Returns a hint that names the verbs of the same noun that do have the option. */
 function ownersHint(option: string, { parent }: Command): string | undefined {
   const owners = (parent?.commands ?? []).filter(({ options }) => options.some(({ long }) => long === option));
   if (parent?.parent == null || owners.length === 0) return undefined;
@@ -91,7 +100,7 @@ function ownersHint(option: string, { parent }: Command): string | undefined {
   return `${option} is an option of ${names.join(', ')}`;
 }
 
-/** The one line that commander's message says, without its prefix and line breaks. */
+/** Converts Commander's error to a one-line `UsageError`, with a suggestion or hint where possible. */
 function usageError(error: CommanderError, command: Command): UsageError {
   const [message = '', ...rest] = error.message.replace(/^error: /, '').split('\n');
   const isUnknown = error.code === 'commander.unknownOption';
@@ -106,17 +115,20 @@ function usageError(error: CommanderError, command: Command): UsageError {
     .trim();
   const lower = suggestion.charAt(0).toLowerCase() + suggestion.slice(1);
   const hint = usageHint(error.code, message, command);
-  return new UsageError(suggestion === '' ? nearMiss(message) : `${message} (${lower})`, hint);
+  return new UsageError(suggestion === '' ? withSuggestion(message) : `${message} (${lower})`, hint);
 }
 
-/** What commander says of a word that a flag does not know, with the near miss that it leaves out. */
-function nearMiss(message: string): string {
+/** Appends "did you mean" to Commander's message about an invalid choice. Returns other messages unchanged. */
+function withSuggestion(message: string): string {
   const found = / argument '(.*)' is invalid\. Allowed choices are (.*)\.$/.exec(message);
   const near = found === null ? undefined : nearest(found[1] ?? '', (found[2] ?? '').split(', '));
   return near === undefined ? message : `${message.slice(0, -1)} (did you mean ${near}?)`;
 }
 
-/** Commander shows help only for its own flag, so `--help-all` gets that behind the words. The verb `help` needs none. */
+/**
+ * Appends `--help` if the arguments contain `--help-all`, because Commander shows help only for its own flag. The verb
+ * `help` does not need it.
+ */
 function withHelpFlag(argv: readonly string[]): string[] {
   const end = argv.indexOf('--');
   const isAsked = argv.slice(0, end === -1 ? undefined : end).includes('--help-all');
@@ -125,7 +137,7 @@ function withHelpFlag(argv: readonly string[]): string[] {
 
 /** Runs one command line, without the names of the interpreter and the program. Gives the exit code; never rejects. */
 export async function run(argv: readonly string[], terminal: Terminal): Promise<number> {
-  // The program's flags count anywhere in a line, and would take --version from `k3s create`.
+  // Global flags match anywhere in a line. So drop the global `--version` for `k3s`, whose verbs have their own.
   const program = buildProgram(terminal, argv[0], argv.includes('k3s') ? '-V' : undefined);
   let failure: unknown;
   try {

@@ -1,6 +1,6 @@
 /**
- * Joins a WebSocket of the page to a console, a screen or an upload, because a browser cannot use the API's own upgrades.
- * Binary frames are bytes, and text frames are JSON.
+ * Bridges a WebSocket of the web UI to a console, a screen or an upload (the "far end"), because a browser cannot use
+ * the API's own upgrades. Binary frames carry bytes, and text frames carry JSON.
  */
 import type { IncomingMessage } from 'node:http';
 import type { Duplex, Readable, Writable } from 'node:stream';
@@ -24,14 +24,14 @@ export interface FarEnd {
   readonly input: Writable | null;
   /** The headers of the API's answer. */
   readonly headers?: IncomingMessage['headers'];
-  /** Set if the page may only look. */
+  /** Set if the page has read-only access. */
   readonly filter?: Filter | undefined;
-  /** Called when the far end has closed. It throws the reason, if the user must know one. */
+  /** Called when the far end has closed. Throws the reason, if there is one that the user must see. */
   explainEnd(): Promise<void> | void;
 }
 
 /** How a server reaches the far end. */
-export interface Way {
+export interface FarEndOpener {
   /** The signal fires when the page has left. */
   open(signal: AbortSignal): Promise<FarEnd>;
   failureOf(error: unknown): ErrorBody;
@@ -50,7 +50,7 @@ export function bridgedAt(path: string): Bridged {
   throw new N3xError('N3X_NOT_FOUND', 'only serial consoles, VNC consoles and uploads have a WebSocket');
 }
 
-/** Each direction goes at the speed of its reader. Resolves when either side has ended. */
+/** Pipes bytes both ways, with backpressure. Resolves when either side has ended. */
 function carry(page: WebSocket, { output, input, filter }: FarEnd, gone: AbortSignal): Promise<unknown> {
   return new Promise((end) => {
     output.on('data', (bytes: Buffer) => {
@@ -72,12 +72,13 @@ function carry(page: WebSocket, { output, input, filter }: FarEnd, gone: AbortSi
   });
 }
 
-async function join(page: WebSocket, way: Way): Promise<void> {
+/** Opens the far end, sends the first JSON frame, and relays bytes until either side closes. */
+async function runBridge(page: WebSocket, way: FarEndOpener): Promise<void> {
   const gone = new AbortController();
   const { signal } = gone;
   page.on('error', () => page.terminate());
   page.once('close', () => gone.abort());
-  // Early frames wait for the far end.
+  // Hold back early frames until the far end is open.
   page.pause();
   try {
     const far = await way.open(signal);
@@ -96,7 +97,7 @@ async function join(page: WebSocket, way: Way): Promise<void> {
 }
 
 /** Accepts the WebSocket. It sends `{input, others}` and then bytes, until either side closes. A failure is `{error}`. */
-export function bridge(request: IncomingMessage, socket: Duplex, head: Buffer, way: Way): void {
+export function bridge(request: IncomingMessage, socket: Duplex, head: Buffer, way: FarEndOpener): void {
   const protocols = OPERATIONS.map((operation) => ROUTES[operation].answer.protocol);
   new WebSocketServer({
     noServer: true,
@@ -105,5 +106,5 @@ export function bridge(request: IncomingMessage, socket: Duplex, head: Buffer, w
     // One message in each turn of the event loop. Handling many in a row can outlast a busy leader's election timeout.
     allowSynchronousEvents: false,
     handleProtocols: (offered) => protocols.find((protocol) => offered.has(protocol)) ?? false,
-  }).handleUpgrade(request, socket, head, (page) => void join(page, way));
+  }).handleUpgrade(request, socket, head, (page) => void runBridge(page, way));
 }

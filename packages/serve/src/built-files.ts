@@ -7,7 +7,10 @@ import { N3xError } from '@n3x/core/base/errors';
 /** The text of each file, by name. */
 export type PageFiles = ReadonlyMap<string, string>;
 
-/** The clone or the installed package. This file and the bundles of both programs are equally deep in it. */
+/**
+ * The root of the Git clone or of the installed package. This source file and the bundles of both programs all lie
+ * three directories below it.
+ */
 export const ROOT = resolve(import.meta.dirname, '../../..');
 /** The bundle of the page. */
 export const BUILT = join(ROOT, 'packages/cli/dist/page.json');

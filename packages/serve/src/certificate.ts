@@ -1,8 +1,8 @@
 /**
- * Writes the two X.509 certificates (RFC 5280) of a P-256 key. Node can only read certificates.
+ * Writes the two X.509 certificates (RFC 5280) of a P-256 key, because Node can only read certificates.
  *
- * The anchor is self-signed and has no addresses, so a saved copy stays right. The server's certificate has the current
- * names, and the anchor is its issuer. Both are valid at any time.
+ * The anchor is the self-signed CA certificate. It has no addresses, so a saved copy never gets out of date. The
+ * server's certificate has the current names, and the anchor is its issuer. Neither expires.
  */
 import { createHash, createPublicKey, type KeyObject, randomBytes, sign, X509Certificate } from 'node:crypto';
 import { addressBytes, plainAddress } from './plain-address.ts';
@@ -38,7 +38,7 @@ const OID = {
   serverAuth: '2b06010505070301',
 };
 
-/** One value of less than 64 KiB. */
+/** Encodes one DER value of less than 64 KiB. */
 function der(tag: keyof typeof TAG, ...parts: Buffer[]): Buffer {
   const content = Buffer.concat(parts);
   const size = content.length;
@@ -50,7 +50,7 @@ const TRUE = der('boolean', Buffer.of(0xff));
 /** Key usages. The first byte counts the unused bits. */
 const SIGNS_DATA = der('bits', Buffer.of(7, 0x80));
 const SIGNS_CERTIFICATES = der('bits', Buffer.of(2, 0x04));
-/** The end means "does not expire" (RFC 5280, 4.1.2.5). */
+/** The validity period. Its end date means "does not expire" (RFC 5280, 4.1.2.5). */
 const ALWAYS = der(
   'sequence',
   der('utcTime', Buffer.from('700101000000Z')),
@@ -79,7 +79,10 @@ function idOf(key: KeyObject): Buffer {
   return Buffer.from(pinOf(key), 'base64').subarray(0, 16);
 }
 
-/** Clients find an issuer by its name, so each key has its own. */
+/**
+ * Encodes the distinguished name of a certificate. Clients find an issuer by its name, so the name includes the key's
+ * id.
+ */
 function nameOf(key: KeyObject, use: 'anchor' | 'server'): Buffer {
   const text = Buffer.from(`n3x ${use} ${idOf(key).toString('hex')}`);
   return der('sequence', der('set', der('sequence', oid('commonName'), der('text', text))));

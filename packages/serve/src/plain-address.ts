@@ -1,13 +1,16 @@
-/** IP addresses in one spelling, and as bytes. */
+/** Normalises IP addresses, and converts them to bytes. */
 import { isIP, isIPv4, SocketAddress } from 'node:net';
 
-/** An address in the form that policies read: no zone, and no IPv4 inside IPv6. Undefined if `text` is no address. */
+/**
+ * Normalises an address to the form that policies read: no zone id, and IPv4-mapped IPv6 as plain IPv4. Undefined if
+ * `text` is not an address.
+ */
 export function plainAddress(text: string): string | undefined {
   const [bare = ''] = text.split('%');
   if (isIP(bare) === 0) return undefined;
   if (isIPv4(bare)) return bare;
   const { address } = new SocketAddress({ address: bare, family: 'ipv6' });
-  // A URL writes all groups in hex.
+  // `URL` writes all IPv6 groups in hex, without a dotted IPv4 tail.
   return /^::ffff:(\d+\.[\d.]+)$/.exec(address)?.[1] ?? new URL(`http://[${address}]`).hostname.slice(1, -1);
 }
 

@@ -22,8 +22,8 @@ const HEADERS = {
   'x-content-type-options': 'nosniff',
 };
 
-/** Sets the headers that keep other origins and foreign code away. Returns the nonce for styles. */
-export function protect(response: ServerResponse): string {
+/** Sets the security headers, including the content security policy. Returns the nonce for inline styles. */
+export function setSecurityHeaders(response: ServerResponse): string {
   const nonce = randomBytes(16).toString('hex');
   const policy = [
     ...['default-src', 'base-uri', 'form-action', 'frame-ancestors'].map((name) => `${name} 'none'`),
@@ -41,11 +41,14 @@ export function send(response: ServerResponse, status: number, type: string, bod
   response.writeHead(status, headers).end(body);
 }
 
-/** The page and the manual. It reads and compresses each file once, so that strangers cause little work. */
+/**
+ * Serves the page and the manual. It reads and compresses each file only once, so that unauthenticated requests cause
+ * little work.
+ */
 export class Site {
   readonly #page: PageFiles;
   #manual: Promise<string[]> | undefined;
-  /** By path. It has only files that exist. */
+  /** The cache, by path. Only existing files enter it. */
   readonly #files = new Map<string, Promise<{ readonly plain: Buffer; readonly packed: Buffer }>>();
 
   constructor(page: PageFiles) {
@@ -54,7 +57,7 @@ export class Site {
 
   /** Answers with the file at `path`. Any path outside of the assets and the manual is the page. Rejects with `N3X_NOT_FOUND`. */
   async answer(path: string, { method, headers }: IncomingMessage, response: ServerResponse): Promise<void> {
-    const nonce = protect(response);
+    const nonce = setSecurityHeaders(response);
     if (method !== 'GET' && method !== 'HEAD') throw new N3xError('N3X_NOT_FOUND', 'the web UI has no such file');
     if (path === '/manual') return void response.writeHead(302, { location: '/manual/' }).end();
     const [, folder, rest] = /^\/(assets|manual)\/(.*)/.exec(path) ?? [];
@@ -63,7 +66,7 @@ export class Site {
       return send(response, 200, 'text/html', (this.#page.get(name) ?? '').replaceAll('{{nonce}}', nonce));
     }
     const read = await this.#reader(folder, name);
-    const file = this.#files.get(path) ?? pack(read());
+    const file = this.#files.get(path) ?? withGzip(read());
     this.#files.set(path, file);
     const { plain, packed } = await file;
     const isPacked = /\bgzip\b(?!;)/.test(String(headers['accept-encoding']));
@@ -83,7 +86,7 @@ export class Site {
   }
 }
 
-async function pack(reading: Promise<Buffer>): Promise<{ plain: Buffer; packed: Buffer }> {
+async function withGzip(reading: Promise<Buffer>): Promise<{ plain: Buffer; packed: Buffer }> {
   const plain = await reading;
   return { plain, packed: await promisify(gzip)(plain) };
 }

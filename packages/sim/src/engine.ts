@@ -5,8 +5,8 @@ import { setFlagsFromString } from 'node:v8';
 const HALF_MIB = 64;
 
 const FLAGS = [
-  // Nearly all objects become garbage a few virtual seconds later. So the less often the collector runs, the fewer it
-  // must copy. This costs some hundred MiB of memory.
+  // Nearly all objects become garbage a few virtual seconds later. So the less often the collector runs, the fewer
+  // objects it must copy. This costs a few hundred MiB of memory.
   `--max-semi-space-size=${HALF_MIB}`,
   `--min-semi-space-size=${HALF_MIB}`,
   // Messages, inputs and records have many shapes. Beyond four, V8 would look up each field in a hash table.

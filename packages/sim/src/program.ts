@@ -1,6 +1,6 @@
 /**
- * The command line. Exit codes: 0 every run passed, 1 a rule was violated or a planted bug was missed, 2 wrong usage, 3
- * the simulator itself failed.
+ * Defines the command line of n3x-sim. Exit codes: 0 every run passed, 1 a rule was violated or a planted bug was
+ * missed, 2 wrong usage, 3 the simulator itself failed.
  */
 
 import { buffer } from 'node:stream/consumers';
@@ -21,7 +21,7 @@ import { runShrink, type ShrinkFlags } from './commands/shrink.ts';
 import { runSoak, type SoakFlags } from './commands/soak.ts';
 import { replyTo } from './commands/whatif.ts';
 
-function withKeepFlags(command: Command): Command {
+function withOutputFlags(command: Command): Command {
   return command
     .option('--html <file>', 'write a page that shows the run: hosts over time, messages, faults, clients')
     .option('--trace <file>', 'write the trace, for `replay` to compare with')
@@ -44,23 +44,27 @@ export async function run(args: readonly string[], output: ProgramOutput): Promi
       writeOut: (text) => output.out(text.trimEnd()),
       writeErr: (text) => output.err(text.trimEnd()),
     });
-  /** Works on one run. Uses a separate thread if a bug must be planted in the core. */
+  /**
+   * Loads the run that the flags or the file select, and executes `verb` on it. Uses a separate thread if a bug must be
+   * planted in the core.
+   */
   const withCase = async (flags: OneRunFlags, file: string | undefined, verb: (found: GivenCase) => number) => {
     const found = caseOf(flags, file);
     const { planted } = found.request;
     const bug = planted === undefined ? undefined : plantedBug(planted);
     code = bug !== undefined && needsThread(bug) ? await runPlanted(args, bug, output) : verb(found);
   };
-  const one = (name: string, summary: string): Command => withOneRunFlags(program.command(name).description(summary));
-  withKeepFlags(one('run', 'run one seed')).action((flags: KeepFlags) =>
+  const oneRunCommand = (name: string, summary: string): Command =>
+    withOneRunFlags(program.command(name).description(summary));
+  withOutputFlags(oneRunCommand('run', 'run one seed')).action((flags: KeepFlags) =>
     withCase(flags, undefined, (found) => runRun(found, flags, output)),
   );
-  withKeepFlags(one('replay', 'repeat one seed and print its trace, or compare it with a trace file'))
+  withOutputFlags(oneRunCommand('replay', 'repeat one seed and print its trace, or compare it with a trace file'))
     .argument('[file]', 'a case or a trace')
     .action((file: string | undefined, flags: KeepFlags) =>
       withCase(flags, file, (found) => runReplay(found, flags, output)),
     );
-  one('shrink', 'find the smallest run that still violates the same rule')
+  oneRunCommand('shrink', 'find the smallest run that still violates the same rule')
     .argument('[file]', 'a case or a trace')
     .option('--runs <n>', 'maximum number of runs', '3000')
     .option('--time <time>', 'time limit', '10m')
@@ -68,7 +72,10 @@ export async function run(args: readonly string[], output: ProgramOutput): Promi
     .action((file: string | undefined, flags: ShrinkFlags) =>
       withCase(flags, file, (found) => runShrink(found, flags, output)),
     );
-  one('explain', 'explain how a run came to violate a rule: its last events, and the messages between the hosts')
+  oneRunCommand(
+    'explain',
+    'explain how a run came to violate a rule: its last events, and the messages between the hosts',
+  )
     .argument('[file]', 'a case or a trace')
     .action((file: string | undefined, flags: OneRunFlags) =>
       withCase(flags, file, (found) => runExplain(found, flags, output)),

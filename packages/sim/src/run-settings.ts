@@ -1,4 +1,7 @@
-/** The settings of a simulated cluster. They differ from the defaults so that short runs meet their limits. */
+/**
+ * Chooses the settings of a simulated cluster. They differ from the defaults so that even a short run reaches their
+ * time and size limits.
+ */
 import type { ClusterSettings } from '@n3x/core/model/cluster/cluster';
 import type { RunOptions } from './run-types.ts';
 import type { HostLoopOptions } from './world/host-parts.ts';
@@ -15,7 +18,7 @@ const REPLACE_AFTER_SECONDS = 15;
 /** Lease for a restart of n3xd. Some restarts take longer. */
 const RESTART_LEASE_SECONDS = 10;
 
-/** All hosts vote, or all but one to keep the number odd. */
+/** Returns the number of voters: the largest odd number that the hosts allow, up to 7. */
 function votersOf(hosts: number): ClusterSettings['voters'] {
   return hosts >= 7 ? 7 : hosts >= 5 ? 5 : hosts >= 3 ? 3 : 1;
 }
@@ -24,11 +27,11 @@ function votersOf(hosts: number): ClusterSettings['voters'] {
 export function settingsOf({ workload, hosts, profile }: RunOptions) {
   const voters = workload.voters ?? votersOf(profile.faults.join === undefined ? hosts : Math.max(3, hosts));
   const { replicaWaitSeconds } = workload;
-  const patience = replicaWaitSeconds !== undefined && profile.upgradesFrom === undefined && { replicaWaitSeconds };
+  const replicaWait = replicaWaitSeconds !== undefined && profile.upgradesFrom === undefined && { replicaWaitSeconds };
   return {
     voters,
     replaceAfterSeconds: REPLACE_AFTER_SECONDS,
     restartLeaseSeconds: RESTART_LEASE_SECONDS,
-    ...patience,
+    ...replicaWait,
   };
 }

@@ -1,6 +1,6 @@
 /**
- * One run. It sets up a cluster, lets it work under load and faults, and then expects it to settle without faults. The
- * seed determines everything. The first violation ends the run.
+ * Executes one simulated run. It sets up a cluster, lets it work under load and faults, and then expects it to settle
+ * without faults. The seed determines everything. The first violation ends the run.
  */
 
 import { assert } from '@n3x/core/base/assert';
@@ -53,7 +53,7 @@ import { Operators } from './workloads/operators.ts';
 import type { Parts } from './workloads/parts.ts';
 import { placers as makePlacers } from './workloads/placers.ts';
 import { Reinstalls } from './workloads/reinstalls.ts';
-import { rollers as makeRollers } from './workloads/rollouts.ts';
+import { rolloutUsers as makeRollers } from './workloads/rollouts.ts';
 import { SetKeepers } from './workloads/sets.ts';
 import { clocksAgree, hasSnapshotUsers, poolsOf, snapshotUsers } from './workloads/snapshot-users.ts';
 import { startSourceUsers } from './workloads/sources.ts';
@@ -71,7 +71,7 @@ export type { RunOptions, RunResult };
 const SETUP_MS_PER_HOST = 30_000;
 const SECOND_MS = 1_000;
 /** Factor for the latency of disks while a cluster with replicas settles. */
-const RESTING_DISK = 0.01;
+const SETTLING_DISK_FACTOR = 0.01;
 
 /** Runs one world to its end. Throws only for defects of the simulator itself. */
 export function simulate(options: RunOptions): RunResult {
@@ -90,8 +90,8 @@ class Run {
   });
   readonly #checkers = new SafetyCheckers(this.#stateCodec, (changes, proposal) => {
     this.#rollouts.applied(changes);
-    this.#ends.applied(changes);
-    if (proposal !== undefined && changes.length > 0) this.#single?.applied(proposal.proposal);
+    this.#needlessEnds.applied(changes);
+    if (proposal !== undefined && changes.length > 0) this.#singleFaults?.applied(proposal.proposal);
     this.#volumeData.applied(changes);
     this.#data?.applied(changes, proposal);
     for (const { rules } of this.#parts) rules.applied(changes, proposal);
@@ -101,16 +101,17 @@ class Run {
   readonly #judge: LinearizabilityJudge;
   readonly #restarts = new RestartRules(() => this.#state);
   readonly #guestTime = new GuestTime((id) => this.#world.hostById(id));
-  readonly #ends = new NeedlessEnds(() => this.#state);
-  readonly #single: SingleFaults | undefined;
+  readonly #needlessEnds = new NeedlessEnds(() => this.#state);
+  readonly #singleFaults: SingleFaults | undefined;
   readonly #fullDisks = new FullDisks();
-  readonly #once: VmOnce;
+  readonly #vmOnce: VmOnce;
   readonly #volumeData: VolumeData;
   readonly #data: DataRules | undefined;
+  /** One entry for each optional subject of the workload, which brings its own checks, simulated users and drivers. */
   readonly #parts: Parts[] = [];
   readonly #leftAlone = new LeftAlone();
   readonly #others = new OthersLeftAlone();
-  readonly #rules: MembershipRules;
+  readonly #membershipRules: MembershipRules;
   readonly #world: World;
   readonly #compaction: HostLoopOptions;
   readonly #operators: Operators;
@@ -118,7 +119,7 @@ class Run {
   readonly #aimed: AimedFaults;
   readonly #misbehaving: readonly Misbehaviours[];
   #faults: readonly TimedFault[] = [];
-  readonly #aimedAt: TimedFault[] = [];
+  readonly #aimedFaults: TimedFault[] = [];
   #workAtMs = 0;
   #violation: Violation | undefined;
   #convergedAfterMs: number | undefined;
@@ -131,7 +132,7 @@ class Run {
   #reinstalls: Reinstalls | undefined;
   #access: AccessClients | undefined;
   #agents: Agents | undefined;
-  #nextLookMs = 0;
+  #nextCheckMs = 0;
 
   constructor(options: RunOptions) {
     const { seed, profile, tampering, onLine, onEvent } = options;
@@ -144,12 +145,12 @@ class Run {
     assert(compaction !== undefined, 'there must be a compaction to choose');
     this.#compaction = compaction;
     const trustsLeases = options.enforceVmOnce ?? profile.driftPpm <= DEFAULT_LEASE_TIMING.clockError * 1_000_000;
-    this.#once = new VmOnce(trustsLeases);
+    this.#vmOnce = new VmOnce(trustsLeases);
     this.#volumeData = new VolumeData(() => this.#state, trustsLeases);
     const view = { state: () => this.#state, hosts: () => this.#world.hosts };
     this.#data = options.workload.data && new DataRules(view, () => this.#world.timeline.nowMs, trustsLeases);
     this.#parts.push(...partsOf(options, () => this.#world, view.state, this.#random, trustsLeases));
-    this.#single = hasSingleFaults(options) ? new SingleFaults(() => this.#world, view.state) : undefined;
+    this.#singleFaults = hasSingleFaults(options) ? new SingleFaults(() => this.#world, view.state) : undefined;
     const misbehaves =
       profile.faults.misbehave !== undefined ||
       options.faults?.some(({ fault }) => fault.type === 'misbehave') === true;
@@ -163,14 +164,14 @@ class Run {
         const { nowMs } = this.#world.timeline;
         // Round as in a written schedule, so that the recorded faults can be repeated exactly.
         const timed = { atMs: Math.ceil((nowMs + delayMs - this.#workAtMs) * 1_000) / 1_000, fault };
-        this.#aimedAt.push(timed);
+        this.#aimedFaults.push(timed);
         this.#nemesis.plan([timed], this.#workAtMs);
       },
       () => this.#world.hosts,
       () => this.#world.timeline.nowMs,
     );
     const cluster = settingsOf(options);
-    this.#rules = new MembershipRules({
+    this.#membershipRules = new MembershipRules({
       nowMs: () => this.#world.timeline.nowMs,
       views: this.#checkers.views,
       settings: cluster,
@@ -193,10 +194,10 @@ class Run {
       observer: new Observers([
         this.#trace,
         this.#checkers,
-        this.#rules,
-        this.#once,
-        this.#ends,
-        ...(this.#single === undefined ? [] : [this.#single]),
+        this.#membershipRules,
+        this.#vmOnce,
+        this.#needlessEnds,
+        ...(this.#singleFaults === undefined ? [] : [this.#singleFaults]),
         this.#restarts,
         this.#guestTime,
         new Standstills((id) => this.#world.hostById(id)),
@@ -215,7 +216,7 @@ class Run {
       tampering: this.#parts.reduce((inner, parts) => parts.around(inner), tampering ?? {}),
       onNetworkEvent: (event) => {
         this.#trace.network(event);
-        this.#rules.network(event);
+        this.#membershipRules.network(event);
       },
       omitsSent: onEvent === undefined,
       onViolation: (violation) => {
@@ -230,14 +231,14 @@ class Run {
       membershipChanges: options.workload.membership,
       state: () => this.#state,
     });
-    const tell = (fault: Fault): void => {
+    const recordFault = (fault: Fault): void => {
       this.#faultsSeen++;
-      this.#single?.fault(fault);
+      this.#singleFaults?.fault(fault);
       const text = formatFault({ atMs: 0, fault }).slice('at 0s '.length);
       const leader = `leader (${this.#world.leader?.name ?? 'nobody'})`;
       this.#trace.record({ type: 'fault', text: text.replace(/\bleader\b/, leader) });
     };
-    this.#nemesis = new Nemesis(this.#world, tell, {
+    this.#nemesis = new Nemesis(this.#world, recordFault, {
       mayLose: (host) => this.#operators.mayLose(host),
       wipe: (host) => this.#operators.wipe(host),
       remove: (host) => this.#operators.remove(host),
@@ -288,7 +289,7 @@ class Run {
     );
   }
 
-  /** Runs load and faults. */
+  /** Runs the load and the faults for `durationMs`. Then ends both, and waits until the cluster has converged. */
   #work(): void {
     const { durationMs, profile, workload } = this.#options;
     const world = this.#world;
@@ -348,7 +349,13 @@ class Run {
       this.#access.start();
     }
     if (workload.brokenAgents === true) {
-      this.#agents = new Agents(world, this.#random.fork('agents'), this.#trace, this.#checkers.agents, this.#rules);
+      this.#agents = new Agents(
+        world,
+        this.#random.fork('agents'),
+        this.#trace,
+        this.#checkers.agents,
+        this.#membershipRules,
+      );
       this.#agents.start();
     }
     const appliers = collectionUsers(world, this.#random.fork('collections'), this.#trace, this.#checkers.collections);
@@ -366,11 +373,12 @@ class Run {
     this.#dead = casualties.dead;
     this.#changes = membership.changes;
     this.#aimed.on = false;
-    this.#single?.relent();
+    this.#singleFaults?.relent();
     this.#nemesis.relent();
-    // Replicas never stop adding entries. With slow links or disks, the hosts would never all have the last one.
+    // Replication never stops adding log entries. With slow links or disks, the hosts would never all have the last
+    // entry.
     if (workload.data !== undefined) world.network.setProfile(PROFILES['calm']?.links ?? profile.links);
-    if (workload.data === 'replicas') for (const host of world.hosts) host.slowDisk(RESTING_DISK);
+    if (workload.data === 'replicas') for (const host of world.hosts) host.slowDisk(SETTLING_DISK_FACTOR);
     for (const host of world.hosts)
       host.driver.setProfile({ ...profile.driver, failPermille: 0, hangPermille: 0, exitPermille: 0, illPermille: 0 });
     const relentedAt = world.timeline.nowMs;
@@ -399,24 +407,31 @@ class Run {
     this.#convergedAfterMs = world.timeline.nowMs - relentedAt;
   }
 
-  /** A quiet period in which nothing may change. */
+  /** Runs a final quiet second, in which nothing may change. */
   #rest(): void {
     this.#advance(this.#world.timeline.nowMs + SECOND_MS);
     this.#checkers.reference?.recount();
   }
 
+  /** The cluster state according to the checkers' reference copy. */
   get #state() {
     return this.#checkers.reference?.state;
   }
 
+  /** Returns the first reason why the cluster has not converged, or undefined once it has. */
   #whyNotConverged(): string | undefined {
     const state = this.#state;
     if (state === undefined) return 'there is no state yet';
     const why = whyNotConverged(this.#world, state, this.#restarts) ?? this.#data?.whyNotSettled();
-    // A later subject may clear away what an earlier one waits for.
+    // Reports only the first reason. A subject's `whyNotSettled` is called only after all earlier subjects have
+    // settled, because it may clear away something that they wait for.
     return this.#parts.reduce((first, parts) => first ?? parts.whyNotSettled(state), why);
   }
 
+  /**
+   * Advances time until `ready` returns true. Throws a convergence violation with the reason from `why` when the time
+   * limit passes.
+   */
   #until(ready: () => boolean, limitMs: () => number, why: () => string): void {
     const { timeline } = this.#world;
     const beganMs = timeline.nowMs;
@@ -427,19 +442,19 @@ class Run {
     }
   }
 
-  /** Advances time to `untilMs`. Throws the first violation. */
+  /** Advances time to `untilMs`, and runs the periodic checks once per virtual second. Throws the first violation. */
   #advance(untilMs: number, everySecond: () => void = () => undefined): void {
     const { timeline } = this.#world;
     while (timeline.nowMs < untilMs) {
-      timeline.run(Math.min(untilMs, this.#nextLookMs), () => {
+      timeline.run(Math.min(untilMs, this.#nextCheckMs), () => {
         if (this.#violation !== undefined) throw this.#violation;
       });
-      if (timeline.nowMs < this.#nextLookMs) return;
-      this.#nextLookMs += SECOND_MS;
+      if (timeline.nowMs < this.#nextCheckMs) return;
+      this.#nextCheckMs += SECOND_MS;
       checkQueues(this.#world, this.#checkers.views, this.#compaction.lagEntries);
       if (this.#state !== undefined) this.#fullDisks.look(this.#world, this.#state);
       this.#data?.failovers.look(this.#world.leader, this.#checkers.views);
-      this.#single?.look();
+      this.#singleFaults?.look();
       this.#judge.judge();
       this.#world.discardGone((id) => this.#state?.host(id) !== undefined);
       this.#options.onSecond?.(timeline.nowMs, this.#world);
@@ -460,7 +475,7 @@ class Run {
       virtualMs: timeline.nowMs,
       ...(this.#convergedAfterMs === undefined ? {} : { convergedAfterMs: this.#convergedAfterMs }),
       workAtMs: this.#workAtMs,
-      faults: [...this.#faults, ...this.#aimedAt].sort((a, b) => a.atMs - b.atMs),
+      faults: [...this.#faults, ...this.#aimedFaults].sort((a, b) => a.atMs - b.atMs),
       history: this.#history,
       counts: {
         hosts: hosts.length,
@@ -472,7 +487,7 @@ class Run {
         operations: this.#history.size,
         unanswered: this.#history.unknown,
         membershipChanges: this.#changes,
-        voterChanges: this.#rules.changes,
+        voterChanges: this.#membershipRules.changes,
         ...(this.#options.workload.casualties === true ? { dead: this.#dead } : {}),
         ...this.#locks?.counts,
         ...(this.#networks === undefined ? {} : { ...this.#checkers.addresses.counts, ...this.#networks.counts }),
@@ -482,12 +497,12 @@ class Run {
         historiesGivenUp: this.#linearizable.gaveUp,
         ...this.#restarts.counts,
         vmsFenced: hosts.reduce((sum, host) => sum + host.driver.fencedEnds, 0),
-        vmsThawed: this.#ends.thaws,
-        ...(this.#single === undefined ? {} : { singleFaults: this.#single.judged }),
+        vmsThawed: this.#needlessEnds.thaws,
+        ...(this.#singleFaults === undefined ? {} : { singleFaults: this.#singleFaults.judged }),
         illRestarts: this.#guestTime.restarts,
         goneFromFullDisks: this.#fullDisks.gone,
-        vmCopiesAtOnce: this.#once.sightings,
-        vmMoves: this.#once.moves,
+        vmCopiesAtOnce: this.#vmOnce.sightings,
+        vmMoves: this.#vmOnce.moves,
         ...(this.#options.workload.adoption === true ? this.#leftAlone.counts : {}),
         ...(this.#options.workload.rollouts === true ? this.#rollouts.counts : {}),
         ...this.#reinstalls?.counts,

@@ -3,7 +3,7 @@ import { h, render } from 'preact';
 import { IS_HOSTED } from './api/request.ts';
 import { openSession } from './api/session.ts';
 import { App } from './frame/app.ts';
-import { closedDoor, Login } from './frame/door.ts';
+import { Login, noSessionPage } from './frame/door.ts';
 import { handleKeys } from './frame/keys.ts';
 import { handleLinks } from './live/address.ts';
 import { identify } from './live/caller.ts';
@@ -13,7 +13,7 @@ import { watchVms } from './live/vms.ts';
 
 const root = document.getElementById('app') ?? document.body;
 
-// A new link to an open page differs only in its fragment, which loads nothing.
+// A new link differs from an open page only in its fragment, so the browser would not reload by itself.
 addEventListener('hashchange', () => /^#(code|login)=/.test(location.hash) && location.reload());
 
 async function start(): Promise<void> {
@@ -27,5 +27,5 @@ async function start(): Promise<void> {
 }
 
 const invitation = IS_HOSTED ? new URLSearchParams(location.hash.slice(1)).get('login') : null;
-if (invitation === null) await start().catch((error) => render(closedDoor(error), root));
+if (invitation === null) await start().catch((error) => render(noSessionPage(error), root));
 else render(h(Login, { invitation }), root);

@@ -1,5 +1,5 @@
 /** The script of the manual's site: the search and the choice of the theme. Its pages can be read without it. */
-import { type Hit, PAGES_FILE, type Page, searchOf, titleOf, withAnchor } from '@n3x/cli/sdk/manual/search';
+import { createSearch, type Hit, PAGES_FILE, type Page, titleOf, withAnchor } from '@n3x/cli/sdk/manual/search';
 
 declare const n3xManual: readonly Page[];
 
@@ -7,7 +7,7 @@ const THEMES = ['auto', 'dark', 'light'];
 /** This script is in the root of the site. */
 const ROOT = document.querySelector('script')?.src;
 const { dataset } = document.documentElement;
-// Before the first paint. The choice is shared with the cluster's page.
+// Set the theme before the first paint. The choice is shared with the web UI.
 dataset['theme'] = localStorage.getItem('n3x-theme') ?? 'auto';
 
 function find<K extends keyof HTMLElementTagNameMap>(tag: K, within = 'header'): HTMLElementTagNameMap[K] {
@@ -30,12 +30,12 @@ function itemOf(hit: Hit): HTMLElement {
   return element('li', link);
 }
 
-/** Undefined if the file cannot be loaded. */
-function loadSearch(): Promise<ReturnType<typeof searchOf> | undefined> {
+/** Loads the manual's pages, and builds the search. Resolves with undefined if the file cannot be loaded. */
+function loadSearch(): Promise<ReturnType<typeof createSearch> | undefined> {
   return new Promise((resolve) => {
     const script = element('script');
     script.src = new URL(PAGES_FILE.name, ROOT).href;
-    script.onload = () => resolve(searchOf(n3xManual));
+    script.onload = () => resolve(createSearch(n3xManual));
     script.onerror = () => resolve(undefined);
     document.head.append(script);
   });

@@ -2,7 +2,7 @@
 import { shapeHost } from '@n3x/agent/drivers/network/host-shaping';
 import { parseLinks } from '@n3x/agent/drivers/network/links';
 import { keepShapes } from '@n3x/agent/drivers/network/shaping';
-import { builtInFigures, type LinkFigures, PROFILE_NUMBERS } from '@n3x/core/model/host/link-profile';
+import { builtInParams, type LinkFigures, PROFILE_NUMBERS } from '@n3x/core/model/host/link-profile';
 import { type GuestLink, NO_NETWORKS } from '@n3x/core/ports/networks';
 import t from 'tap';
 import { SmallMachine } from './small-machine.ts';
@@ -15,7 +15,7 @@ const PEER6 = 'fd00::2';
 const STRANGER = '192.0.2.9';
 const BRIDGED = '198.51.100.2';
 const EDGE: LinkFigures = {
-  ...builtInFigures('constrained'),
+  ...builtInParams('constrained'),
   latency: { minMs: 90, maxMs: 110, slowPermille: 0, slowMs: 110 },
 };
 
@@ -71,7 +71,7 @@ await t.test('the kernel takes the extreme figures, and nothing is left afterwar
   await begin(9, { ...EDGE, latency, bytesPerSecond: 1_000, lossPermille: 0 });
   const ms = await delay(PEER);
   t.ok(ms >= 2 * 84, `84 bytes each way at 8 kb/s: ${ms} ms`);
-  await begin(10, { ...builtInFigures('lossy'), latency: { ...latency, maxMs: 4_000 }, bytesPerSecond: 1_250_000_000 });
+  await begin(10, { ...builtInParams('lossy'), latency: { ...latency, maxMs: 4_000 }, bytesPerSecond: 1_250_000_000 });
   t.match(await sh('tc qdisc'), /limit 50000 delay 2s +2s loss 3% duplicate 1% reorder 3% rate 10Gbit/);
   await shapeHost(exec, { type: 'end' });
   t.equal(await sh('tc qdisc; nft list tables'), allQueues);

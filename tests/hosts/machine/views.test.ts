@@ -77,7 +77,7 @@ await t.test('each patched clone is the disk at one moment', { timeout }, async 
 
 await t.test('each replica equals its view', { timeout }, async (t) => {
   const { qemu } = await withControl(guest, (control) => control.execute('query-version'));
-  t.equal(await withControl(guest, views.showsViews), qemu.major >= 9);
+  t.equal(await withControl(guest, views.supportsViews), qemu.major >= 9);
   if (qemu.major < 9) return;
   const first = await begin();
   const start = await read(first);

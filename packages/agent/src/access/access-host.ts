@@ -1,4 +1,4 @@
-/** The parts of a host that decisions need. */
+/** The interface through which authentication and authorisation reach the host's state and its audit log. */
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ObjectChange } from '@n3x/core/model/object';
@@ -18,7 +18,7 @@ interface Limits {
   readonly signal: AbortSignal;
 }
 
-/** The parts of a host that decisions need. */
+/** What access decisions need from the host. */
 export interface AccessHost {
   state(): ClusterState | null;
   local(): { readonly hostId: number | null; readonly name: string };

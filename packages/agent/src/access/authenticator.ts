@@ -1,4 +1,4 @@
-/** Finds out who has sent a request, before its body is read. */
+/** Authenticates each API request before its body is read. */
 import { createHash, randomUUID, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { actionName } from '@n3x/core/access/actions';
@@ -20,7 +20,10 @@ import { type Arrival, Caller, unauthenticated } from './caller.ts';
 import { CALLER_HEADER, type Entrance, FORWARDED_HEADER } from './entrance.ts';
 import { type Origin, Policies } from './policies.ts';
 
-/** A header with a key in any form, or with an empty variable for it. A proxy may also pass on its own credentials. */
+/**
+ * Matches an Authorization header that is meant as an n3x key: a key in any form, or a bare `Bearer`, as from an empty
+ * shell variable. Other values may be a proxy's own credentials.
+ */
 const MEANS_KEY = /\bn3xk_|^bearer[ "']*$/i;
 /** Requests per second that one key may send, on average over {@link BURST_SECONDS}. */
 export const REQUESTS_PER_SECOND = 50;
@@ -37,7 +40,10 @@ const forwardedSchema = z.strictObject({
   ip: z.string().max(64).optional(),
 });
 
-/** A field of the request. A WeakMap with an entry for each request would slow every garbage collection. */
+/**
+ * The property under which a request stores its caller. A WeakMap with an entry for each request would slow every
+ * garbage collection.
+ */
 const CALLER = Symbol('caller');
 type Entered = IncomingMessage & { [CALLER]?: Caller };
 
@@ -112,7 +118,7 @@ export class Authenticator {
     if (entrance.via === 'tls') return this.#withKey(request, entrance, route);
     if ('follow' in entrance)
       return { via: 'socket', identity: { key: entrance.follow.key }, stamp: entrance.follow.stamp };
-    // A key limits its bearer on a socket too. Nobody should get more than they asked for.
+    // A key limits its bearer on a socket too: a caller who sends a key gets only that key's rights.
     if (authorization !== undefined && MEANS_KEY.test(authorization)) return this.#withKey(request, entrance, route);
     const { user } = entrance;
     return user === undefined ? { via: 'socket', identity: 'socket' } : this.#asUser(request, user, route);
@@ -127,25 +133,26 @@ export class Authenticator {
     throw this.#refused(new N3xError('N3X_UNAUTHENTICATED', message), route, { principal: user, via: 'socket' });
   }
 
+  /** Identifies the caller of a request that another host has sent through a tunnel. Refuses confined hosts. */
   async #fromMember(request: IncomingMessage, hostId: number, route: Route | undefined): Promise<Arrival> {
     const state = this.#host.state();
     // Without a state, this host cannot tell whom to trust.
     if (state === null)
       throw new N3xError('N3X_NOT_INITIALISED', `host ${this.#host.local().name} belongs to no cluster`);
-    if (isConfined(state, hostId)) throw this.#keptOut(state.host(hostId)?.name, hostId, route);
+    if (isConfined(state, hostId)) throw this.#refuseConfined(state.host(hostId)?.name, hostId, route);
     const named = request.headers[CALLER_HEADER];
     if (named === undefined) return { via: 'socket', identity: 'socket', isForwarded: true };
     const original = forwardedSchema.parse(JSON.parse(String(named)));
     return { ...original, isForwarded: true, isCurrent: await this.#catchUp(request) };
   }
 
-  /** The answer to a host that is not trusted. No request of such a host reaches a handler. */
-  #keptOut(member: string | undefined, hostId: number, route: Route | undefined): N3xError {
+  /** Returns the error for a request from a confined host. No request of such a host reaches a handler. */
+  #refuseConfined(member: string | undefined, hostId: number, route: Route | undefined): N3xError {
     const name = member ?? String(hostId);
     const message = `host ${name} is an agent, and may only change its own records: run this on a server`;
     const error = new N3xError('N3X_FORBIDDEN', message);
     if (route !== ROUTES.getHost) return this.#refused(error, route, { principal: `host:${name}` });
-    // A leaving host asks for itself until the status is 404. The audit log does not need each question.
+    // A leaving host polls its own record until the status is 404. The audit log does not need each poll.
     return member === undefined ? new N3xError('N3X_NOT_FOUND', `host ${name} is not a member of the cluster`) : error;
   }
 
@@ -189,6 +196,9 @@ export class Authenticator {
     return timingSafeEqual(hash, Buffer.from(key?.secretHash ?? NO_HASH, 'hex')) ? key : undefined;
   }
 
+  /**
+   * The stored key with this secret, if it is valid now and for this route. An invitation is valid only for the login.
+   */
   #accepted(parts: KeyParts | undefined, route: Route | undefined): Key | undefined {
     const key = this.#matching(parts);
     const state = this.#host.state();
@@ -196,6 +206,7 @@ export class Authenticator {
     return findPrincipal(state, { key: key.id }, Date.now()) === undefined ? undefined : key;
   }
 
+  /** Returns the error for a key that was not accepted. Only a login with an expired invitation learns the cause. */
   #whyNot(parts: KeyParts | undefined, route: Route | undefined): N3xError {
     const key = this.#matching(parts);
     if (route !== ROUTES.login || key?.type !== 'invitation' || key.expiresAtMs > Date.now()) return unauthenticated();
@@ -203,13 +214,17 @@ export class Authenticator {
     return new N3xError('N3X_TOKEN_EXPIRED', `the invitation expired at ${when}: ask for a new one`);
   }
 
+  /** Records a refusal in the audit log, and returns its error. */
   #refused(error: N3xError, route: Route | undefined, facts: Omit<AccessNote, 'decision'>): N3xError {
     const action = route === undefined ? {} : { action: actionName(route.access) };
     void this.#host.note({ ...facts, ...action, decision: 'refused', code: error.code });
     return error;
   }
 
-  /** Waits for everything that is committed. Without a quorum, and for stale reads, the host's own state decides. */
+  /**
+   * Waits until this host has applied everything that is committed, and returns whether it has. Without a quorum, and
+   * for stale reads, it returns false, and the host's own state decides.
+   */
   async #catchUp({ url = '' }: IncomingMessage): Promise<boolean> {
     if (this.#host.withoutQuorumMs() > 0 || /[?&]consistency=stale(?:&|$)/.test(url)) return false;
     try {

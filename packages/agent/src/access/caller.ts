@@ -1,4 +1,7 @@
-/** The caller of one request. Every way into the API leads here, and all decisions are made here. */
+/**
+ * Authorises API requests. Every request gets a `Caller`, however it reached the API, and all access decisions are made
+ * here. A need is a required permission: an action on an object.
+ */
 import { createHash } from 'node:crypto';
 import { ACTIONS } from '@n3x/core/access/actions';
 import { type Reference, referredNeed } from '@n3x/core/access/data-needs';
@@ -62,9 +65,9 @@ export interface Arrival extends Origin {
 /** The route of a request. */
 interface Admitted {
   readonly access: Access;
-  /** Its need in the caller's words. */
+  /** The route's need, with the object named as the caller has named it. */
   readonly asked: Need;
-  /** Its need on the stored object, as of the last check. */
+  /** The route's need, resolved to the stored object at the last check. */
   need: Need;
   readonly reference: Reference | undefined;
   readonly isOfJob: boolean;
@@ -103,10 +106,14 @@ export class Caller {
 
   /** Its rights in the current state; undefined for the socket. */
   principal(): Principal | undefined {
-    return this.isSocket ? undefined : this.#now().principal;
+    return this.isSocket ? undefined : this.#currentRights().principal;
   }
 
-  #now(): { state: ClusterState; principal: Principal } {
+  /**
+   * Returns the current state and the caller's rights in it. Throws if the caller is no longer valid, or uses a key
+   * while this host has been without a quorum for too long.
+   */
+  #currentRights(): { state: ClusterState; principal: Principal } {
     const { identity } = this.arrival;
     const state = this.#host.state();
     if (state === null || typeof identity === 'string') throw unauthenticated();
@@ -134,12 +141,12 @@ export class Caller {
     const { access, asked } = this.#route;
     if (this.isSocket || access.action === 'open') return;
     this.#seen = undefined;
-    if (access.action === 'self') this.#refusing(asked, () => this.#now());
+    if (access.action === 'self') this.#auditRefusal(asked, () => this.#currentRights());
     else {
-      const need = this.#refusing(asked, () => this.#resolved());
+      const need = this.#auditRefusal(asked, () => this.#resolved());
       this.#route.need = need;
       const isOpen = access.anywhere === true && need.project === undefined;
-      this.#allowedBy = this.#check(isOpen ? this.#refusing(need, () => this.#somewhere(need)) : need);
+      this.#allowedBy = this.#check(isOpen ? this.#auditRefusal(need, () => this.#somewhere(need)) : need);
     }
     for (const further of this.#needs) this.#check(further);
   }
@@ -163,7 +170,10 @@ export class Caller {
     return need ? this.#asSeen(need) : undefined;
   }
 
-  /** A refusal may name an object and its project to a caller who sees them. */
+  /**
+   * Clears the need's `isLookedUp` if the caller can see the object, so that a refusal may name the object and its
+   * project.
+   */
   #asSeen(need: Need): Need {
     const { isLookedUp, ...open } = need;
     const kind = ACTIONS.get(need.action)?.resource;
@@ -172,9 +182,12 @@ export class Caller {
     return isSeen ? open : need;
   }
 
-  /** The need in a project where the caller is allowed, or else where a policy forbids it. */
+  /**
+   * For a need that any one project can satisfy: returns it with a project in which the caller is allowed, or else with
+   * one in which a policy forbids it.
+   */
   #somewhere(need: Need): Need {
-    const { state, principal } = this.#now();
+    const { state, principal } = this.#currentRights();
     const granted = principal.holders.flatMap(({ grants }) => grants.map(({ project }) => project));
     const projects = new Set([undefined, ...granted]);
     if (state.table('policy').size > 0) {
@@ -196,16 +209,18 @@ export class Caller {
     return decide(principal, need, this.#policies.evaluator(state, origin));
   }
 
+  /** Throws unless the caller has the permission. Returns the roles and policies that allow it. */
   #check(need: Need): readonly string[] {
-    return this.#refusing(need, () => {
-      const { principal } = this.#now();
+    return this.#auditRefusal(need, () => {
+      const { principal } = this.#currentRights();
       const decision = this.decisionFor(principal, need);
       if (!decision.allowed) throw forbidden(principal, this.#asSeen(need), decision);
       return decision.policies;
     });
   }
 
-  #refusing<T>(need: Need, work: () => T): T {
+  /** Runs `work`. If it throws a refusal, records that in the audit log and throws it again. */
+  #auditRefusal<T>(need: Need, work: () => T): T {
     try {
       return work();
     } catch (error) {
@@ -226,7 +241,7 @@ export class Caller {
   /** Whether the caller may do this. It never throws, and writes nothing to the audit log. */
   allows(need: Need): boolean {
     try {
-      return this.isSocket || this.decisionFor(this.#now().principal, need).allowed;
+      return this.isSocket || this.decisionFor(this.#currentRights().principal, need).allowed;
     } catch (error) {
       if (error instanceof N3xError) return false;
       throw error;
@@ -248,7 +263,7 @@ export class Caller {
     return this.isSocket || this.seesIn(kind, projectOfObject(this.#host.state(), kind, name));
   }
 
-  /** Whether nothing needs to be hidden in texts. */
+  /** Whether the caller sees all VMs, so that no names need to be hidden in responses. */
   get seesAllVms(): boolean {
     return this.isSocket || (this.#host.state()?.table('policy').size === 0 && this.seesIn('vm', undefined));
   }
@@ -271,7 +286,7 @@ export class Caller {
     }
     if (this.isSocket) return this.#facts(this.#subject(), []);
     this.recheck();
-    const { state, principal } = this.#now();
+    const { state, principal } = this.#currentRights();
     if (command !== undefined) for (const one of commandNeeds(state, need.action, command)) this.#check(one);
     return {
       ...this.#facts(this.#subject(), this.#allowedBy),
@@ -288,7 +303,7 @@ export class Caller {
   }
 
   #facts({ action, name, project: tried, isAnywhere }: Need, policies: readonly string[]): Permit {
-    // The request has named no project, so the line must not guess one.
+    // The request has named no project, so the audit record must not guess one.
     const project = isAnywhere === true ? undefined : tried;
     const { via, ip, stamp } = this.arrival;
     const facts: { -readonly [Field in keyof Permit]: Permit[Field] } = { action };
@@ -311,7 +326,10 @@ export class Caller {
     await this.#host.note({ ...facts, principal: this.name, decision: 'allowed' });
   }
 
-  /** The id of a request in the log. Each principal has its own ids, so nobody gets or blocks another's result. */
+  /**
+   * Returns the id under which a request is proposed to the log. Each principal has its own ids, so nobody gets or
+   * blocks another's result.
+   */
   requestId(given: string): string {
     if (this.isSocket) return given;
     const digest = (text: string): string => createHash('sha256').update(text).digest('hex');

@@ -12,7 +12,7 @@ export type Cedar = typeof CedarWasm;
 const MODULE = '@cedar-policy/cedar-wasm/nodejs';
 const load = createRequire(import.meta.url);
 
-/** What Cedar says about the text of a policy. */
+/** Cedar's results for the text of a policy. */
 export interface PolicyValidation {
   readonly validation: CedarWasm.ValidationAnswer;
   readonly parts: CedarWasm.PolicySetTextToPartsAnswer;

@@ -1,4 +1,7 @@
-/** The ways into the API. */
+/**
+ * An entrance is the path by which a connection reaches the API: a Unix socket, a tunnel from another host, or the
+ * remote API over TLS.
+ */
 import type { IncomingMessage } from 'node:http';
 import type { Permit } from '@n3x/core/model/user/actor';
 

@@ -53,8 +53,8 @@ interface Answer {
 const REFUSED: Answer = { allowed: false, statements: [] };
 
 /**
- * The answer for an object with aliases. A statement counts for an alias only if it singles that text out: one that also
- * applies to a blank name, as with `unless`, would always apply to one of the aliases.
+ * Decides for an object that has aliases. A statement counts for an alias only if it matches that alias specifically. A
+ * statement that also matches an empty name, as with `unless`, would always match one of the aliases.
  */
 function withAliases({ name, aliases = [] }: Need, ask: (name: string | undefined) => Answer): Answer {
   let answer = ask(name);
@@ -96,6 +96,10 @@ export class Policies {
     };
   }
 
+  /**
+   * Decides one question, and first parses the policies if they have changed. Any failure throws `N3X_VERSION`, and the
+   * same error is thrown for {@link RETRY_MS} unless the policies change.
+   */
   #guarded(table: Table<'policy'>, asked: Question): Answer {
     const isSame = this.#parsed?.table === table && this.#parsed.version === table.version;
     const failure = this.#failure;

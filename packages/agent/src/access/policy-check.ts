@@ -45,7 +45,7 @@ async function problemOf(text: string, signal?: AbortSignal): Promise<string | u
     answer.type === 'failure'
       ? answer.errors
       : [...answer.validationErrors, ...answer.validationWarnings].map((one) => one.error);
-  // One mistake causes several errors. The shortest place is the most exact.
+  // One mistake causes several errors. The error with the shortest source range is the most exact.
   const [error] = errors.toSorted((a, b) => lengthOf(a) - lengthOf(b));
   if (error !== undefined) return describe(text, error);
   return parts.type === 'success' && parts.policies.length > 0 ? undefined : 'it has no `permit` or `forbid`';

@@ -1,4 +1,7 @@
-/** What every request must pass before its body is read: the budgets, the checks against web pages, and the gate. */
+/**
+ * The checks that every request must pass before its body is read: the budgets, the checks against cross-site requests
+ * from web pages, and authentication.
+ */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { Route } from '@n3x/core/api/route';
@@ -14,7 +17,9 @@ import type { ApiBackend } from './calls/backend.ts';
 const STREAM_LISTENERS_MAX = 20;
 const MAIN_SOCKET: Entrance = { via: 'socket' };
 
-/** Whether the answer of a route is no single JSON document. `route` is undefined for an unknown path. */
+/**
+ * Whether a route answers with a stream, and not with a single JSON document. `route` is undefined for an unknown path.
+ */
 export function isStream(route: Route | undefined): boolean {
   return route !== undefined && route.answer.type !== 'json';
 }
@@ -27,7 +32,7 @@ export class Admission {
   readonly #hasName: (name: string) => boolean;
   readonly #entrances = new WeakMap<Duplex, Entrance>();
 
-  /** `hasName` tells whether a DNS name in lower case is one of this host. */
+  /** `hasName` tells whether a lower-case DNS name belongs to this host. */
   constructor(backend: ApiBackend, authenticator: Authenticator, budgets: Budgets, hasName: (name: string) => boolean) {
     this.#backend = backend;
     this.#authenticator = authenticator;
@@ -35,12 +40,12 @@ export class Admission {
     this.#hasName = hasName;
   }
 
-  /** Notes the way in of a connection. Without this, it counts as one of the main socket. */
+  /** Records the entrance of a connection. The default is the main socket. */
   cameThrough(connection: Duplex, entrance: Entrance): void {
     this.#entrances.set(connection, entrance);
   }
 
-  /** Counts a new connection. Returns false if its way in has too many. */
+  /** Counts a new connection. Returns false if its entrance has too many. */
   connect(connection: Duplex): boolean {
     return this.#budgets.connect(connection, this.#entrances.get(connection) ?? MAIN_SOCKET);
   }
@@ -50,7 +55,7 @@ export class Admission {
     return this.#entrances.get(socket)?.via === 'tls';
   }
 
-  /** The checks that need no key. Throws {@link N3xError}. */
+  /** Runs the checks that need no key, and returns the request's entrance. Throws {@link N3xError}. */
   arrive(
     request: IncomingMessage,
     route: Route | undefined,
@@ -70,7 +75,10 @@ export class Admission {
     return entrance;
   }
 
-  /** All checks. Returns a promise only if the gate has to wait. Throws or rejects with {@link N3xError}. */
+  /**
+   * Runs all checks, and returns the caller. Returns a promise only if authentication has to wait for the cluster.
+   * Throws or rejects with {@link N3xError}.
+   */
   enter(request: IncomingMessage, route: Route | undefined, answer: ServerResponse | Duplex): Caller | Promise<Caller> {
     const entrance = this.arrive(request, route, answer);
     if (isStream(route)) answer.setMaxListeners(STREAM_LISTENERS_MAX);

@@ -1,11 +1,14 @@
-/** Limits for connections, requests and streams. Each way in has its own, so that none can starve another. */
+/**
+ * Limits the open connections, requests and streams of the API. Each entrance (a socket, a tunnel or the remote API)
+ * has its own budget, so that none can starve another.
+ */
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { N3xError } from '@n3x/core/base/errors';
 import type { Caller } from '../access/caller.ts';
 import type { Entrance } from '../access/entrance.ts';
 
-/** The most that may be open at the same time. */
+/** The maximum numbers that may be open at the same time. */
 export const BUDGETS = {
   /** For the main socket, the sockets of each user, the tunnels of each host, and the remote API. */
   connections: 1024,
@@ -22,9 +25,12 @@ export const BUDGETS = {
 /** The budgets of one API server. */
 export class Budgets {
   readonly #limits: typeof BUDGETS;
-  /** By way in, the least recently used first. */
+  /** The open connections of each entrance, least recently used first. */
   readonly #connections = new Map<string, Set<Duplex>>();
-  /** For each connection: its way in, and a function for each open request that ends it. */
+  /**
+   * For each connection: the connections of its entrance, and a function for each open request that releases its
+   * budgets.
+   */
   readonly #about = new WeakMap<
     Duplex,
     {
@@ -42,7 +48,10 @@ export class Budgets {
     this.#limits = { ...BUDGETS, ...limits };
   }
 
-  /** Counts a new connection, or returns false. A remote one replaces an idle one if necessary. */
+  /**
+   * Counts a new connection, or returns false if its entrance has too many. On the remote API, it first closes an idle
+   * connection if necessary.
+   */
   connect(stream: Duplex, entrance: Entrance): boolean {
     const whose = 'hostId' in entrance ? entrance.hostId : 'user' in entrance && entrance.user;
     const name = `${entrance.via} ${whose}`;
@@ -94,12 +103,12 @@ export class Budgets {
       if (isStream) this.#take(request, caller.arrival.isForwarded ? 'hosts' : 'socket', limits.streams, full);
       return;
     }
-    const own = (most: number, what: string): void =>
+    const own = (limit: number, what: string): void =>
       this.#take(
         request,
         `${what} ${user}`,
-        most,
-        `you have ${most} ${what} open on this host: end one, or try again later`,
+        limit,
+        `you have ${limit} ${what} open on this host: end one, or try again later`,
       );
     own(limits.requestsOfUser, 'requests');
     if (!isStream) return;
@@ -107,8 +116,8 @@ export class Budgets {
     this.#take(request, 'users', limits.streamsOfUsers, full);
   }
 
-  #take(request: IncomingMessage, name: string, most: number, message: string): void {
-    if ((this.#used.get(name) ?? 0) >= most)
+  #take(request: IncomingMessage, name: string, limit: number, message: string): void {
+    if ((this.#used.get(name) ?? 0) >= limit)
       throw new N3xError('N3X_OVERLOADED', message, { details: { outcome: 'none' } });
     // The client may have gone while its key was checked.
     if (this.#held.get(request)?.push(name) !== undefined) this.#add(name, 1);

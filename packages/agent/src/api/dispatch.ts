@@ -19,8 +19,8 @@ import { type Endpoint, endpoints, type RouterContext, unknownRoute } from './ro
 /** Maximum length of a name in a path. */
 const PARAMETER_LENGTH_MAX = 1024;
 
-/** One request on its way. */
-interface Passage extends ApiRequest {
+/** A request in progress, with its reply and its route. */
+interface ActiveRequest extends ApiRequest {
   readonly reply: Reply;
   /** Undefined for an unknown path. */
   readonly endpoint: Endpoint | undefined;
@@ -37,8 +37,8 @@ export class Dispatcher {
   readonly #router = findMyWay({
     maxParamLength: PARAMETER_LENGTH_MAX,
     defaultRoute: (raw, response) => {
-      if (this.#admission.isRemote(raw) && asksForFile(raw)) void this.#answerFile(passageOf(raw, response));
-      else this.#begin(passageOf(raw, response));
+      if (this.#admission.isRemote(raw) && asksForFile(raw)) void this.#answerFile(activeRequest(raw, response));
+      else this.#begin(activeRequest(raw, response));
     },
     onBadUrl: (_path, _raw, response) =>
       this.#refusePath(response, 400, 'the path is not a valid URL path: check its percent signs'),
@@ -52,7 +52,7 @@ export class Dispatcher {
     for (const endpoint of endpoints(context)) {
       const { method, path } = endpoint.route;
       this.#router.on(method === 'GET' ? ['GET', 'HEAD'] : method, path, (raw, response, params, _store, query) =>
-        this.#begin(passageOf(raw, response, endpoint, params, query)),
+        this.#begin(activeRequest(raw, response, endpoint, params, query)),
       );
     }
   }
@@ -68,7 +68,7 @@ export class Dispatcher {
     this.take(request, response);
   }
 
-  #begin(passage: Passage): void {
+  #begin(passage: ActiveRequest): void {
     try {
       const caller = this.#admission.enter(passage.raw, passage.endpoint?.route, passage.reply.raw);
       if (caller instanceof Promise) void this.#readLater(passage, caller);
@@ -78,7 +78,7 @@ export class Dispatcher {
     }
   }
 
-  async #readLater(passage: Passage, caller: Promise<Caller>): Promise<void> {
+  async #readLater(passage: ActiveRequest, caller: Promise<Caller>): Promise<void> {
     try {
       this.#read(passage, await caller);
     } catch (error) {
@@ -86,7 +86,7 @@ export class Dispatcher {
     }
   }
 
-  #read(passage: Passage, caller: Caller): void {
+  #read(passage: ActiveRequest, caller: Caller): void {
     const { backend } = this.#context;
     const { raw, reply } = passage;
     const route = passage.endpoint?.route;
@@ -96,7 +96,7 @@ export class Dispatcher {
     else if (route !== undefined) backend.spans?.begin(reply.raw, route, caller.name, passage.arrivedMs);
     const key =
       typeof identity === 'object' && 'key' in identity ? backend.state()?.table('key').get(identity.key) : undefined;
-    // Clients warn in time. A login needs no warning, because each use renews it.
+    // This header lets clients warn before a key expires. A login needs no warning, because each use renews it.
     if (key?.type === 'machine') reply.raw.setHeader('n3x-key-expires', new Date(key.expiresAtMs).toISOString());
     // Otherwise nginx holds lines back until its buffer is full.
     if (isStream(route)) reply.raw.setHeader('x-accel-buffering', 'no');
@@ -121,7 +121,7 @@ export class Dispatcher {
     );
   }
 
-  #answer(passage: Passage): void {
+  #answer(passage: ActiveRequest): void {
     const answering = passage.endpoint?.answer(passage, passage.reply) ?? this.#answerUnknown(passage);
     answering.then(
       () => this.#count(passage),
@@ -129,14 +129,14 @@ export class Dispatcher {
     );
   }
 
-  async #answerUnknown({ raw, reply }: Passage): Promise<void> {
+  async #answerUnknown({ raw, reply }: ActiveRequest): Promise<void> {
     const { error, allow } = unknownRoute(raw.method ?? '', raw.url ?? '');
     const { status, body } = errorAnswer(error, this.#context.journal, 'request');
     if (allow !== null) reply.header('allow', allow);
     reply.send(allow === null ? status : 405, JSON_TYPE, JSON.stringify(body));
   }
 
-  async #answerFile(passage: Passage): Promise<void> {
+  async #answerFile(passage: ActiveRequest): Promise<void> {
     const { raw, reply } = passage;
     try {
       this.#admission.arrive(raw, undefined, reply.raw, refuseEmbedding);
@@ -153,14 +153,14 @@ export class Dispatcher {
     new Reply(response).header('connection', 'close').send(status, JSON_TYPE, JSON.stringify(body));
   }
 
-  #fail(passage: Passage, thrown: unknown): void {
+  #fail(passage: ActiveRequest, thrown: unknown): void {
     this.#sendError(passage, thrown);
     this.#count(passage);
   }
 
-  #sendError(passage: Passage, thrown: unknown): void {
+  #sendError(passage: ActiveRequest, thrown: unknown): void {
     try {
-      this.#explain(passage, thrown);
+      this.#writeError(passage, thrown);
     } catch (error) {
       // A bug in one answer must not end the daemon.
       this.#context.journal.log('error', 'api.internal', { operation: 'an error answer', error: describeError(error) });
@@ -168,7 +168,8 @@ export class Dispatcher {
     }
   }
 
-  #explain({ raw, reply, endpoint }: Passage, thrown: unknown): void {
+  /** Sends the error response, or cuts the connection if the response has already begun. */
+  #writeError({ raw, reply, endpoint }: ActiveRequest, thrown: unknown): void {
     const { backend, journal } = this.#context;
     const caller = knownCaller(raw);
     const error = errorFor(caller, backend, thrown);
@@ -187,19 +188,19 @@ export class Dispatcher {
   }
 
   /** Adds an answer to the metrics, unless it is a stream or its client has left. */
-  #count({ reply: { raw }, endpoint, arrivedMs }: Passage): void {
+  #count({ reply: { raw }, endpoint, arrivedMs }: ActiveRequest): void {
     const route = endpoint?.route;
     if (isStream(route) || (raw.destroyed && !raw.writableFinished)) return;
     this.#context.backend.metrics.answered(route?.tag ?? 'unknown', raw.statusCode, performance.now() - arrivedMs);
   }
 }
 
-function passageOf(
+function activeRequest(
   raw: IncomingMessage,
   response: ServerResponse,
   endpoint?: Endpoint,
   params?: unknown,
   query?: unknown,
-): Passage {
+): ActiveRequest {
   return { raw, params, query, body: undefined, reply: new Reply(response), endpoint, arrivedMs: performance.now() };
 }

@@ -88,7 +88,7 @@ const TAGS: Readonly<Record<string, string>> = {
   changes: 'Past and current changes',
 };
 
-/** Schemas with their own name. */
+/** Response schemas that get a name under `components`, so that operations can refer to them. */
 const ANSWERS: Readonly<Record<string, z.ZodType>> = {
   Cluster: clusterSchema,
   ClusterStatus: clusterStatusSchema,
@@ -105,7 +105,7 @@ const ANSWERS: Readonly<Record<string, z.ZodType>> = {
 };
 const REQUESTS: Readonly<Record<string, z.ZodType>> = { VmCreateRequest: vmCreateRequestSchema };
 
-/** The document for the build with this `version`. That takes long, so other work gets a turn after each route. */
+/** Creates the document for this `version` of n3x. That takes long, so it yields to the event loop after each route. */
 export async function openApiDocument(version: string): Promise<OpenApiDocument> {
   const paths: Record<string, Record<string, Operation>> = {};
   for (const [id, route] of Object.entries<Route>(ROUTES)) {
@@ -133,7 +133,7 @@ export async function openApiDocument(version: string): Promise<OpenApiDocument>
       securitySchemes: {
         key: { type: 'http', scheme: 'bearer', description: 'A key from `n3xctl key create`. Required over TLS.' },
       },
-      schemas: { ...named(ANSWERS, 'output'), ...named(REQUESTS, 'input') },
+      schemas: { ...componentSchemas(ANSWERS, 'output'), ...componentSchemas(REQUESTS, 'input') },
       parameters: {
         Timeout: {
           name: TIMEOUT_HEADER,
@@ -193,7 +193,7 @@ function parametersOf(schema: z.ZodObject | undefined, place: 'path' | 'query'):
     name,
     in: place,
     required: place === 'path',
-    // No parameter refers to a named schema, and each search for those converts them all.
+    // This avoids {@link schemaOf}, whose search for named schemas is slow. No parameter refers to a named schema.
     schema: plain(z.toJSONSchema(field, { io: 'input' })),
   }));
 }
@@ -258,18 +258,22 @@ function registryOf(schemas: Readonly<Record<string, z.ZodType>>): z.core.$ZodRe
   return registry;
 }
 
-function named(schemas: Readonly<Record<string, z.ZodType>>, direction: Direction): Record<string, JsonSchema> {
+/** Converts the named schemas to JSON Schema, for the document's `components`. */
+function componentSchemas(
+  schemas: Readonly<Record<string, z.ZodType>>,
+  direction: Direction,
+): Record<string, JsonSchema> {
   const made = z.toJSONSchema(registries[direction], { io: direction, uri: (id) => `#/components/schemas/${id}` });
   const result: Record<string, JsonSchema> = {};
   for (const id of Object.keys(schemas)) result[id] = plain(made.schemas[id]);
   return result;
 }
 
-/** One schema, with references to the named ones. */
+/** Converts one schema to JSON Schema, with references in place of the named schemas. */
 function schemaOf(schema: z.core.$ZodType, direction: Direction): JsonSchema {
   const metadata = registries[direction];
   if (metadata.has(schema)) return { $ref: `#/components/schemas/${metadata.get(schema)?.id}` };
-  // zod converts every schema of a registry, so this one gets only the named schemas that occur.
+  // zod converts every schema of a registry, so this temporary registry gets only the named schemas that `schema` uses.
   const wrapper = z.registry<{ id: string }>();
   const include = ({ zodSchema }: { readonly zodSchema: z.core.$ZodType }): void => {
     const name = metadata.has(zodSchema) ? metadata.get(zodSchema) : undefined;

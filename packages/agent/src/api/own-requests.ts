@@ -1,4 +1,7 @@
-/** The requests of a follow. They go through this host's own API, so they get the same checks and refusals as any other. */
+/**
+ * Sends the requests of a follow (which keeps hosts and collections at a Git branch) through this host's own API. They
+ * thus get the same checks and refusals as any other request.
+ */
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import { duplexPair } from 'node:stream';
 import { ROUTES } from '@n3x/core/api/routes';
@@ -7,7 +10,10 @@ import type { OwnRequest } from '../follow/context.ts';
 import { documentOf } from './calls/forward.ts';
 import type { ApiServer } from './server.ts';
 
-/** Time limit in ms for the log's answer. The follow repeats a request that may not have arrived. */
+/**
+ * Time limit in ms for the answer, which waits for the Raft log. The follow repeats a request that may not have
+ * arrived.
+ */
 const ANSWER_MS = 30_000;
 
 /** Sends a request through `accept`. Resolves with whether it has changed anything. Rejects with its error. */
@@ -18,16 +24,16 @@ export async function sendOwnRequest(
 ): Promise<boolean> {
   const { operation, name = '', body, follow, commit, isDryRun } = request;
   const { method, path } = ROUTES[operation];
-  const [ours, theirs] = duplexPair();
-  accept(theirs, {
+  const [clientEnd, serverEnd] = duplexPair();
+  accept(serverEnd, {
     via: 'socket',
     follow: { key: follow.key.id, stamp: { commit, follow: { name: follow.name, seen: follow.modifiedIndex } } },
   });
-  theirs.once('close', () => ours.push(null));
+  serverEnd.once('close', () => clientEnd.push(null));
   try {
     const answer = await new Promise<IncomingMessage>((resolve, reject) => {
       const outgoing = httpRequest({
-        createConnection: () => ours,
+        createConnection: () => clientEnd,
         method,
         path: `${path.replace(':name', name)}${isDryRun ? '?dryRun=true' : ''}`,
         headers: { host: 'n3x', 'content-type': 'application/json', [TIMEOUT_HEADER]: String(ANSWER_MS) },
@@ -37,7 +43,7 @@ export async function sendOwnRequest(
     });
     return changeResponseSchema.parse(await documentOf(answer)).changed;
   } finally {
-    ours.destroy();
-    theirs.destroy();
+    clientEnd.destroy();
+    serverEnd.destroy();
   }
 }

@@ -141,7 +141,7 @@ const JSON_HANDLERS: { readonly [Id in JsonId]: JsonHandler<Id> } = {
 /** A route with the function that answers it, also for HEAD if its method is GET. */
 export interface Endpoint {
   readonly route: Route;
-  /** Answers a request that has passed the gate. Resolves when the answer is written, or rejects with its error. */
+  /** Answers a request that has passed admission. Resolves when the answer is written, or rejects with its error. */
   answer(request: ApiRequest, reply: Reply): Promise<void>;
 }
 
@@ -149,21 +149,21 @@ export interface Endpoint {
 export function endpoints(context: RouterContext): Endpoint[] {
   const { backend } = context;
   return [
-    ...(Object.keys(JSON_HANDLERS) as JsonId[]).map((id) => json(backend, id)),
-    stream(backend, 'getAudit', (call) => ending(call, context, getAudit)),
-    stream(backend, 'getLocalAuditProof', (call) => ending(call, context, getLocalAuditProof)),
-    stream(backend, 'getBackup', (call) => ending(call, context, getBackup)),
-    stream(backend, 'getBackupFile', (call) => ending(call, context, getBackupFile)),
-    stream(backend, 'getMetrics', (call) => ending(call, context, getMetrics)),
-    stream(backend, 'getRolloutLog', (call) => ending(call, context, getRolloutLog)),
-    stream(backend, 'getVmLogs', (call) => ending(call, context, getVmLogs)),
-    stream(backend, 'getVmExport', (call) => ending(call, context, getVmExport)),
-    stream(backend, 'openImageUpload', async () => refusePlain('an upload', UPLOAD_UPGRADE, 'image create')),
-    stream(backend, 'openVmImport', async () => refusePlain('an import', IMPORT_UPGRADE, 'vm import')),
-    stream(backend, 'watch', (call) => watch(call, context)),
-    stream(backend, 'openVmConsole', async () => refusePlain('a console', CONSOLE_UPGRADE, 'vm console')),
-    stream(backend, 'openVmScreen', async () => refusePlain('a VNC console', SCREEN_UPGRADE, 'vm screen')),
-    stream(backend, 'openVmTunnel', async () => refusePlain('a tunnel', TUNNEL_UPGRADE, 'vm tunnel')),
+    ...(Object.keys(JSON_HANDLERS) as JsonId[]).map((id) => jsonEndpoint(backend, id)),
+    streamEndpoint(backend, 'getAudit', (call) => serveStream(call, context, getAudit)),
+    streamEndpoint(backend, 'getLocalAuditProof', (call) => serveStream(call, context, getLocalAuditProof)),
+    streamEndpoint(backend, 'getBackup', (call) => serveStream(call, context, getBackup)),
+    streamEndpoint(backend, 'getBackupFile', (call) => serveStream(call, context, getBackupFile)),
+    streamEndpoint(backend, 'getMetrics', (call) => serveStream(call, context, getMetrics)),
+    streamEndpoint(backend, 'getRolloutLog', (call) => serveStream(call, context, getRolloutLog)),
+    streamEndpoint(backend, 'getVmLogs', (call) => serveStream(call, context, getVmLogs)),
+    streamEndpoint(backend, 'getVmExport', (call) => serveStream(call, context, getVmExport)),
+    streamEndpoint(backend, 'openImageUpload', async () => refusePlain('an upload', UPLOAD_UPGRADE, 'image create')),
+    streamEndpoint(backend, 'openVmImport', async () => refusePlain('an import', IMPORT_UPGRADE, 'vm import')),
+    streamEndpoint(backend, 'watch', (call) => watch(call, context)),
+    streamEndpoint(backend, 'openVmConsole', async () => refusePlain('a console', CONSOLE_UPGRADE, 'vm console')),
+    streamEndpoint(backend, 'openVmScreen', async () => refusePlain('a VNC console', SCREEN_UPGRADE, 'vm screen')),
+    streamEndpoint(backend, 'openVmTunnel', async () => refusePlain('a tunnel', TUNNEL_UPGRADE, 'vm tunnel')),
     openApi(backend),
   ];
 }
@@ -185,7 +185,7 @@ async function openApiText(version: string): Promise<string> {
   return JSON.stringify(await openApiDocument(version));
 }
 
-function json<Id extends JsonId>(backend: ApiBackend, id: Id): Endpoint {
+function jsonEndpoint<Id extends JsonId>(backend: ApiBackend, id: Id): Endpoint {
   const route: Route = ROUTES[id];
   const handler: JsonHandler<Id> = JSON_HANDLERS[id];
   const created = route.answer.type === 'json' && route.answer.created === true;
@@ -208,7 +208,7 @@ function isNew(result: unknown): boolean {
   return 'created' in result ? result.created === true : 'changed' in result && result.changed === true;
 }
 
-function stream<Id extends StreamId>(backend: ApiBackend, id: Id, handler: StreamHandler<Id>): Endpoint {
+function streamEndpoint<Id extends StreamId>(backend: ApiBackend, id: Id, handler: StreamHandler<Id>): Endpoint {
   const route: Route = ROUTES[id];
   const answer: Endpoint['answer'] = async (request, reply) => {
     const call = readCall(backend, request, reply, id, route);
@@ -236,7 +236,10 @@ function streamType({ answer }: Route): string {
   return answer.type === 'lines' ? 'application/x-ndjson' : 'text/plain; charset=utf-8';
 }
 
-/** The request, with its input parsed by the route's schemas. Throws unless the caller may use the route. */
+/**
+ * Parses a request's input with the route's schemas, and returns it as a `Call`. Throws unless the caller may use the
+ * route.
+ */
 function readCall<Id extends OperationId>(
   backend: ApiBackend,
   request: ApiRequest,
@@ -270,11 +273,13 @@ function readCall<Id extends OperationId>(
   );
 }
 
+/** Throws if a request has query parameters although its route takes none. */
 function noQuery(query: unknown): undefined {
   const [first] = Object.keys(query ?? {});
   if (first !== undefined) throw new N3xError('N3X_INVALID', `${first}: this request takes no query parameters`);
 }
 
+/** Throws if a request has a non-empty body although its route takes none. */
 function noBody(request: ApiRequest): undefined {
   const { body } = request;
   if (body === undefined || body === null) return;
@@ -283,7 +288,7 @@ function noBody(request: ApiRequest): undefined {
 }
 
 /** Answers with a stream that is cut when the server closes, or when the caller loses the permission. */
-async function ending<Id extends StreamId>(
+async function serveStream<Id extends StreamId>(
   call: Call<Id>,
   { endings }: RouterContext,
   answer: StreamHandler<Id>,

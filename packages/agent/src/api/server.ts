@@ -23,7 +23,9 @@ import { IMPORT } from './handlers/vm-restores.ts';
 import { listenAt } from './socket-path.ts';
 import { WATCH_LIMITS, type WatchLimits } from './watch.ts';
 
-/** Time in ms for which a connection may wait for its next request. Proxies usually give theirs up after 60 s. */
+/**
+ * Time in ms for which a connection may wait for its next request. Proxies usually close idle connections after 60 s.
+ */
 const IDLE_MS = 72_000;
 /** Time in ms for a client to read the answer to a broken request. */
 const LINGER_MS = 1_000;
@@ -38,9 +40,9 @@ export interface ApiServerOptions {
   readonly socket: string;
   /** Group (name or number) that may use the socket in addition to its owner. */
   readonly socketGroup?: string | null;
-  /** Further sockets. */
+  /** Additional Unix sockets to listen on. */
   readonly sockets?: readonly UserSocket[];
-  /** Whether a DNS name in lower case is one of this host. */
+  /** Whether a lower-case DNS name belongs to this host. */
   readonly hasName?: (name: string) => boolean;
   readonly budgets?: Partial<typeof BUDGETS>;
   /** Time limit in ms for a request to arrive completely. */
@@ -76,7 +78,7 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
   const server = createHttpServer({
     requestTimeout: arrivalMs,
     keepAliveTimeout: IDLE_MS,
-    // Node swaps the two limits if the one for headers is longer. By default it looks only every 30 s.
+    // Node swaps the two timeouts if `headersTimeout` is the longer one. By default it checks them only every 30 s.
     headersTimeout: arrivalMs,
     connectionsCheckingInterval: Math.ceil(arrivalMs / 6),
     // A request without a body needs no stream.
@@ -116,7 +118,7 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
   journal.log('info', 'api.listening', { socket: options.socket, routes: Object.keys(ROUTES).length });
 
   let closing: Promise<void> | null = null;
-  const further: Server[] = [];
+  const extraServers: Server[] = [];
   const api: ApiServer = {
     accept: (stream, entrance) => {
       if (closing !== null || stream.destroyed) {
@@ -127,7 +129,7 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
       server.emit('connection', stream);
     },
     close: () => {
-      for (const one of further.splice(0)) one.close();
+      for (const one of extraServers.splice(0)) one.close();
       closing ??= close(server, open, endings, options.closeGraceMs ?? 2_000);
       return closing;
     },
@@ -135,7 +137,7 @@ export async function startApiServer(options: ApiServerOptions): Promise<ApiServ
   try {
     for (const { path, group, user } of options.sockets ?? []) {
       const one = createServer({ allowHalfOpen: true }, (socket) => api.accept(socket, { via: 'socket', user }));
-      further.push(one);
+      extraServers.push(one);
       await listenAt(one, path, group, 'api.sockets');
     }
   } catch (error) {

@@ -68,7 +68,7 @@ async function removeDeadSocket(path: string, setting: string): Promise<void> {
       `${setting}: ${path} exists but is not a socket: move it away or choose another path`,
     );
   }
-  if (await answers(path)) {
+  if (await isListening(path)) {
     const message = `${setting}: another process answers at ${path}: stop it or choose another path`;
     throw new N3xError('N3X_CONFIG', message, { details: { mayPass: true } });
   }
@@ -76,7 +76,7 @@ async function removeDeadSocket(path: string, setting: string): Promise<void> {
 }
 
 /** Whether a process accepts connections at the path. */
-async function answers(path: string): Promise<boolean> {
+async function isListening(path: string): Promise<boolean> {
   return await new Promise<boolean>((resolve, reject) => {
     const probe = connect(path);
     probe.once('connect', () => {

@@ -1,4 +1,7 @@
-/** Sends changes to one client as they happen, no faster than it can read. */
+/**
+ * Streams changes to one client as JSON lines, no faster than the client can read. A bookmark is a periodic line that
+ * carries only the current index.
+ */
 
 import type { ServerResponse } from 'node:http';
 import { projectOfObject } from '@n3x/core/access/needs';
@@ -15,9 +18,9 @@ import { ProjectBirths } from './calls/project-births.ts';
 export interface WatchLimits {
   /** Maximum length of live changes waiting for a slow reader, in characters. */
   readonly bufferMax: number;
-  /** Maximum time in ms without a line. */
+  /** Interval in ms between bookmarks, and so the maximum time without a line. */
   readonly bookmarkMs: number;
-  /** Time in ms that a too slow reader has for data already sent, before its connection is cut. */
+  /** Time in ms in which a slow reader may still read the data already sent, before its connection is cut. */
   readonly lingerMs: number;
 }
 
@@ -34,12 +37,12 @@ export interface WatchQuery {
 }
 
 /** Formatted lines, shared by all watches that send the same change. */
-const madeLines = new WeakMap<ObjectChange, string>();
+const lineCache = new WeakMap<ObjectChange, string>();
 
 /**
- * Sends the changes after `query.from`, or from now on. It ends when the client disconnects or is too slow, or when the
- * state is replaced. Throws `N3X_COMPACTED` when changes after `from` are no longer kept. Returns a function that ends
- * it.
+ * Starts a watch that sends the changes after `query.from`, or from now on. The watch ends when the client disconnects
+ * or is too slow, or when the state is replaced. Throws `N3X_COMPACTED` when changes after `from` are no longer kept.
+ * Returns a function that ends the watch.
  */
 export function startWatch(
   backend: ApiBackend,
@@ -72,12 +75,13 @@ class Watch {
   readonly #isBrief: boolean;
   readonly #from: number;
   readonly #caller: Caller;
+  /** Tracks when each project was created, to hide the changes of an earlier project with the same name. */
   readonly #births = new ProjectBirths();
   /** Changes from before the start. They are sent at the reader's speed and not copied. */
   #backlog: Iterator<ObjectChange> | null;
   /** Later lines that have not been passed to the socket yet. */
   #queue: string[] = [];
-  #queued = 0;
+  #queuedLength = 0;
   #blocked = false;
   #ended = false;
   #unsubscribe: () => void = () => undefined;
@@ -132,7 +136,10 @@ class Watch {
     return this.#from > (this.#backend.state()?.index ?? this.#from);
   }
 
-  /** This host may only be behind. But from an index of another cluster, the watch would look healthy and send nothing. */
+  /**
+   * Ends the watch if its start index is still in the future after a read barrier. This host may merely be behind, but
+   * with an index of another cluster the watch would look healthy and send nothing.
+   */
   #checkStart(): void {
     const timeoutMs = this.#limits.bookmarkMs;
     this.#backend.readBarrier({ timeoutMs, signal: AbortSignal.timeout(timeoutMs) }).then(
@@ -177,9 +184,9 @@ class Watch {
   }
 
   #enqueue(line: string): void {
-    this.#queued += line.length;
+    this.#queuedLength += line.length;
     this.#queue.push(line);
-    if (this.#queued <= this.#limits.bufferMax) return;
+    if (this.#queuedLength <= this.#limits.bufferMax) return;
     const message = 'the reader is too slow: watch again from the last index it saw';
     this.end({ code: 'N3X_OVERLOADED', message });
   }
@@ -193,7 +200,10 @@ class Watch {
     }
   }
 
-  /** The next text: one line of the backlog, or all lines queued since then together. */
+  /**
+   * Returns what to write next: one line of the backlog or, after the backlog, all queued lines joined. Null if nothing
+   * waits.
+   */
   #next(): string | null {
     while (this.#backlog !== null) {
       const step = this.#backlog.next();
@@ -203,7 +213,7 @@ class Watch {
     if (this.#queue.length === 0) return null;
     const lines = this.#queue.join('');
     this.#queue = [];
-    this.#queued = 0;
+    this.#queuedLength = 0;
     return lines;
   }
 
@@ -236,13 +246,14 @@ class Watch {
     return this.#caller.seesAllVms ? line : `${JSON.stringify(this.#caller.shown(JSON.parse(line)))}\n`;
   }
 
+  /** Formats a change without hiding anything from the caller. */
   #wholeLineOf(change: ObjectChange): string {
     const { index, kind, name, object } = change;
     const state = this.#backend.state();
     if (this.#isBrief && object?.kind === 'vm' && state !== null) {
       return lineText({ type: 'changed', index, kind, name, object: vmBrief(state, object) });
     }
-    const made = madeLines.get(change);
+    const made = lineCache.get(change);
     if (made !== undefined) return made;
     let line: string;
     if (object === null || state === null) line = lineText({ type: 'removed', index, kind, name });
@@ -250,7 +261,7 @@ class Watch {
       const view = objectView(state, object, this.#backend.local().leaderId, Date.now());
       line = lineText({ type: 'changed', index, kind, name, object: view });
     }
-    madeLines.set(change, line);
+    lineCache.set(change, line);
     return line;
   }
 }

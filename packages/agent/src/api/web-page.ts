@@ -1,4 +1,7 @@
-/** The web page on the remote API. n3xd loads this file when the first browser comes. */
+/**
+ * Serves the web UI on the remote API: its files and its WebSockets. n3xd loads this module on the first request from a
+ * browser.
+ */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { ROUTES } from '@n3x/core/api/routes';
@@ -32,7 +35,11 @@ export async function answerFile(request: IncomingMessage, response: ServerRespo
   await (await site).answer(pathOf(request), request, response);
 }
 
-async function farEnd({ backend }: UpgradeContext, request: IncomingMessage, gone: AbortSignal): Promise<FarEnd> {
+/**
+ * Opens the streams that a WebSocket is bridged to: a console, a VNC console or an upload. They are cut when the caller
+ * loses access.
+ */
+async function openFarEnd({ backend }: UpgradeContext, request: IncomingMessage, gone: AbortSignal): Promise<FarEnd> {
   const denied = new AbortController();
   let opened: GuestStreams | undefined;
   const cut = (): void => {
@@ -64,7 +71,7 @@ export async function answerWebSocket(
       if (knownCaller(request) === undefined) throw error;
     });
     bridge(request, socket, head, {
-      open: (gone) => entered.then(() => farEnd(context, request, gone)),
+      open: (gone) => entered.then(() => openFarEnd(context, request, gone)),
       failureOf: (error) => failed(error).body.error,
     });
   } catch (error) {

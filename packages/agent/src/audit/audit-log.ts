@@ -1,4 +1,7 @@
-/** The audit log of one host: changes, allowed accesses and refusals, each in its own series. */
+/**
+ * The audit log of one host. It has three series, each a separate sequence of files: changes, allowed accesses and
+ * refusals.
+ */
 import { join } from 'node:path';
 import { actionName } from '@n3x/core/access/actions';
 import type { Route } from '@n3x/core/api/route';
@@ -31,7 +34,7 @@ const NEEDS_LINE = new Set(
     .map(({ access }) => actionName(access)),
 );
 
-/** `audit` takes lines as JSON. */
+/** The journal. Its optional `audit` method receives audit lines as JSON. */
 type AuditJournal = Pick<JournalPort, 'log'> & { audit?(lines: readonly string[]): void };
 
 /** The audit log of one host. A failing disk never stops the host. */
@@ -42,7 +45,7 @@ export class AuditLog {
   readonly #journal: AuditJournal;
   readonly #access: LocalRecorder;
   readonly #refusals: LocalRecorder;
-  readonly #published = new RateLimit(REFUSALS_IN_JOURNAL_PER_SECOND, 1000);
+  readonly #refusalRateLimit = new RateLimit(REFUSALS_IN_JOURNAL_PER_SECOND, 1000);
   readonly #pruning = setInterval(() => void this.prune(), PRUNE_MS).unref();
   #changes: ChangeRecorder | undefined;
 
@@ -70,7 +73,7 @@ export class AuditLog {
     return this.#changes?.batches.failure ?? this.#access.batches.failure ?? this.#refusals.batches.failure;
   }
 
-  /** Begins to record the changes of a membership. The caller closes the recorder. */
+  /** Starts recording the changes of the cluster that this host belongs to. The caller closes the returned recorder. */
   async record(parts: Pick<RecorderParts, 'store' | 'clusterId' | 'stored'>): Promise<ChangeRecorder> {
     const own = { series: this.series.changes, journal: this.#journal, host: this.#host() };
     this.#changes = new ChangeRecorder({ ...parts, ...own, publish: (lines) => this.#publish(lines) });
@@ -79,14 +82,17 @@ export class AuditLog {
     return this.#changes;
   }
 
-  /** See `AccessHost.note`. */
+  /**
+   * Records an allowed or refused access. Rejects with `N3X_STORAGE` only if a user's action in {@link NEEDS_LINE}
+   * cannot be recorded. Implements `AccessHost.note`.
+   */
   async note(note: AccessNote): Promise<void> {
     const { decision: outcome, principal, ...facts } = note;
     const host = this.#host();
     const line: AuditLine = { v: 1, time: timeText(Date.now()), type: 'access', host, principal, ...facts, outcome };
     if (outcome === 'refused') {
       this.#refusals.add(line);
-      if (!this.#published.take('', performance.now())) return;
+      if (!this.#refusalRateLimit.take('', performance.now())) return;
     } else if (principal === SOCKET_PRINCIPAL || note.action === undefined || !NEEDS_LINE.has(note.action)) {
       this.#access.add(line);
       if (this.#access.batches.failure === undefined) await this.#access.batches.now();
@@ -99,7 +105,10 @@ export class AuditLog {
     this.#publish([lineText(line)]);
   }
 
-  /** Passes on the decision about a joining host, and records a refusal. An accepted join is a change. */
+  /**
+   * Awaits and returns the decision about a joining host, and records a refusal. An accepted join is already recorded
+   * as a change.
+   */
   async noteJoin<T>(name: string, decision: Promise<T>): Promise<T> {
     try {
       return await decision;

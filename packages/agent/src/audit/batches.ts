@@ -1,18 +1,24 @@
-/** Decides when waiting lines are written, tries again after a failure, and reports a disk that fails. */
+/**
+ * Schedules the batched writes of audit lines, retries after a failure, and reports a failing disk. Also formats the
+ * lines.
+ */
 import { describeError } from '@n3x/core/base/errors';
 import type { AuditedChange, AuditLine } from '@n3x/core/model/user/audit';
 import type { JournalPort } from '@n3x/core/ports/journal';
 
 /** Maximum number of lines of one series that wait in memory. */
 export const WAITING_MAX = 20_000;
-/** Time in ms for which a line waits for others, and for which a failed write waits for the next attempt. */
+/** Delays in ms: how long a line waits to be batched with others, and how long a failed write waits for its retry. */
 const LINGER_MS = 200;
 const RETRY_MS = 2_000;
-/** Time in ms after which nobody waits for a write any longer. */
-const PATIENCE_MS = 5_000;
+/** Time limit in ms for waiting on a write. After it, callers continue and the write is reported as failed. */
+const WRITE_TIMEOUT_MS = 5_000;
 /** Time in ms between two complaints in the journal. */
 const COMPLAINT_MS = 60_000;
-/** Share of the time from which on a busy event loop explains a late write. Each step of a write needs one of its turns. */
+/**
+ * Event loop utilisation above which a late write is blamed on the load, not on the disk. Each step of a write needs a
+ * turn of the loop.
+ */
 const OVERLOADED = 0.9;
 
 /** The text of a line. It is printable ASCII, whatever users have written. */
@@ -24,10 +30,10 @@ export function lineText(line: AuditLine | AuditedChange): string {
     : text.replace(/[^ -~]/g, (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
-/** All proposals of one tick have the same time. */
+/** Caches the last formatted time, because all proposals of one tick share their time. */
 let lastTime = { atMs: Number.NaN, text: '' };
 
-/** A time as in a line. Any number is accepted, because it may come from another host. */
+/** Formats a time for an audit line. Any number is accepted, because it may come from another host. */
 export function timeText(atMs: number): string {
   if (atMs !== lastTime.atMs) lastTime = { atMs, text: new Date(Math.abs(atMs) <= 8.64e15 ? atMs : 0).toISOString() };
   return lastTime.text;
@@ -56,7 +62,7 @@ export class Batches {
     return this.#failure;
   }
 
-  /** Writes in a moment. */
+  /** Schedules a write after `delayMs`, unless a write is already scheduled. */
   soon(delayMs = LINGER_MS): void {
     this.#timer ??= setTimeout(() => void this.now(), delayMs).unref();
   }
@@ -71,7 +77,7 @@ export class Batches {
       const patience = setTimeout(() => {
         this.#timedOut(performance.eventLoopUtilization(began).utilization);
         resolve();
-      }, PATIENCE_MS);
+      }, WRITE_TIMEOUT_MS);
       this.#running = this.#running.then(async () => {
         this.#next = undefined;
         await this.#attempt();
@@ -104,7 +110,7 @@ export class Batches {
     if (utilization > OVERLOADED) this.#failed('n3xd gets too little processor time', 'reduce the load on this host');
     else
       this.#failed(
-        `the disk did not answer within ${PATIENCE_MS / 1000} s`,
+        `the disk did not answer within ${WRITE_TIMEOUT_MS / 1000} s`,
         'reduce the load on the disk, or repair it',
       );
   }

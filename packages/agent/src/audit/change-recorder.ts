@@ -1,6 +1,7 @@
 /**
- * Records the changes of one membership. The store learns that an entry was applied only after its line is durable. So
- * a host applies the entry again if it has lost the line, and the head tells which lines it already has.
+ * Writes the cluster's changes to this host's audit log. The store learns that an entry was applied only after the
+ * entry's line is durable. So a host that has lost a line applies the entry again, and the head of the series tells
+ * which lines are already on disk.
  */
 import { assert } from '@n3x/core/base/assert';
 import { BOOTSTRAP_POSITION } from '@n3x/core/machine/bootstrap';
@@ -12,11 +13,11 @@ import { Batches, lineText, timeText, WAITING_MAX } from './batches.ts';
 import type { Row, Series } from './series.ts';
 import type { StoredPosition } from './stored-position.ts';
 
-/** Maximum number of lines that wait to be published, and for how long. */
+/** Maximum number of lines that wait to be published, and the maximum time in ms that they wait. */
 const UNPUBLISHED = { lines: 64, ms: 50 };
 
-/** The entries after `after`, up to `to`, did not pass this recorder. */
-interface Jump {
+/** A gap in the record: the entries after index `after`, up to `to`, have no lines from this recorder. */
+interface PendingGap {
   readonly after: number;
   readonly to: number;
   readonly reason: AuditGap['reason'];
@@ -30,19 +31,23 @@ export interface RecorderParts {
   readonly host: string;
   readonly clusterId: string;
   readonly stored: StoredPosition;
-  /** Receives the text of each new line, whether or not the disk takes it. */
+  /** Receives the text of each new line, whether or not it can be written to disk. */
   readonly publish: (lines: readonly string[]) => void;
 }
 
-/** The audit port of a loop, and its way to the store. */
+/**
+ * The audit port of the host's loop. It is also the loop's storage port, so that it can delay writes to the store until
+ * the audit lines are durable.
+ */
 export class ChangeRecorder implements AuditPort, StoragePort {
   readonly batches: Batches;
   readonly #parts: RecorderParts;
-  #waiting: (Row | Jump)[];
-  /** Every entry up to this index has passed. */
+  #waiting: (Row | PendingGap)[];
+  /** The state is applied up to this index. */
   #reached = 0;
   /** Every entry up to this index is accounted for on the disk. */
   #written = 0;
+  /** Writes to the store that wait for their audit lines. */
   readonly #held = new Set<StorageWrite>();
   readonly #unpublished: { readonly change: AuditedChange; readonly atMs: number }[] = [];
   #publishing: NodeJS.Timeout | undefined;
@@ -61,6 +66,7 @@ export class ChangeRecorder implements AuditPort, StoragePort {
     this.batches.soon();
   }
 
+  /** Formats the new changes as lines, queues them for the disk, and passes them to `publish`. */
   #publish(): void {
     clearTimeout(this.#publishing);
     this.#publishing = undefined;
@@ -70,7 +76,7 @@ export class ChangeRecorder implements AuditPort, StoragePort {
       const text = `{"v":1,"time":"${timeText(atMs)}","type":"change",${lineText(change).slice(1)}`;
       // A host that catches up may apply more than the limit in one turn. Only a failing disk is a reason to drop lines.
       if (this.#waiting.length < WAITING_MAX || this.batches.failure === undefined) this.#waiting.push({ index, text });
-      else this.#jump({ after: index - 1, to: index, reason: 'unrecorded' });
+      else this.#queueGap({ after: index - 1, to: index, reason: 'unrecorded' });
       return text;
     });
     this.#parts.publish(lines);
@@ -78,11 +84,12 @@ export class ChangeRecorder implements AuditPort, StoragePort {
 
   skipped(after: number, to: number): void {
     this.#publish();
-    this.#jump({ after, to, reason: 'snapshot' });
+    this.#queueGap({ after, to, reason: 'snapshot' });
     this.batches.soon();
   }
 
-  #jump(jump: Jump): void {
+  /** Queues a gap. While the queue is full, it extends a gap at the end of the queue instead. */
+  #queueGap(jump: PendingGap): void {
     const last = this.#waiting.at(-1);
     if (this.#waiting.length > WAITING_MAX && last !== undefined && 'to' in last) {
       this.#waiting[this.#waiting.length - 1] = { ...last, to: jump.to };
@@ -95,7 +102,10 @@ export class ChangeRecorder implements AuditPort, StoragePort {
     return this.batches.now();
   }
 
-  /** Holds back the applied state and compactions, for which Raft does not wait. Entries and votes pass immediately. */
+  /**
+   * Passes a write to the store. Writes of the applied state and compactions wait for the audit lines, which is safe
+   * because Raft does not wait for them. Entries and votes pass immediately.
+   */
   write(write: StorageWrite): void {
     const { store } = this.#parts;
     if (write.applied === undefined && write.compact === undefined) {
@@ -112,6 +122,7 @@ export class ChangeRecorder implements AuditPort, StoragePort {
     void this.flush(write.applied?.meta.index ?? 0).then(() => this.#release(write.token));
   }
 
+  /** Passes the held writes up to `token` to the store. */
   #release(token: number): void {
     for (const write of this.#held) {
       if (write.token > token) return;
@@ -135,7 +146,8 @@ export class ChangeRecorder implements AuditPort, StoragePort {
       await series.append(end, { cluster: clusterId, through: 0, last: 0, segment: null });
     }
     this.#written = cluster === clusterId ? through : 0;
-    // After a crash, only lines that are not on the disk come again.
+    // Publishing waits until the head is read, so that after a crash only lines that are not on the disk are published
+    // again.
     this.#publish();
     const reached = this.#reached;
     let left = this.#waiting.length;
@@ -143,12 +155,12 @@ export class ChangeRecorder implements AuditPort, StoragePort {
       const batch = this.#waiting.slice(0, Math.min(left, WAITING_MAX / 10));
       left -= batch.length;
       await this.#writeBatch(batch, left === 0 ? reached : 0);
-      // A jump that has grown meanwhile stays.
+      // Drop what was written. A gap that was extended meanwhile is a new object, and stays queued.
       this.#waiting = this.#waiting.filter((item, at) => item !== batch[at]);
     } while (left > 0);
   }
 
-  async #writeBatch(batch: readonly (Row | Jump)[], reached: number): Promise<void> {
+  async #writeBatch(batch: readonly (Row | PendingGap)[], reached: number): Promise<void> {
     const rows: Row[] = [];
     let through = this.#written;
     for (const item of batch) {

@@ -1,4 +1,7 @@
-/** Compares the changes of several hosts, index by index. It keeps only one step of each host in memory. */
+/**
+ * Compares the audit logs of several hosts, index by index. Each host streams an account of its log (see `proof.ts`) in
+ * steps: digests of lines, gaps and problems. Only one step per host is in memory.
+ */
 import { createHash } from 'node:crypto';
 import type { AuditProblem, AuditProof, AuditVerdict } from '@n3x/core/api/audit-routes';
 import { describeError } from '@n3x/core/base/errors';
@@ -8,16 +11,16 @@ const PROBLEMS_MAX = 20;
 const GAPS_MAX = 10_000;
 const NEVER = Number.POSITIVE_INFINITY;
 
-/** Reads the account of one host. */
+/** Reads the account of one host, and collects the verdict on that host. */
 class Witness {
   readonly verdict: AuditVerdict;
   readonly chain = createHash('sha256');
-  /** Whether its files contradict their own chain. */
+  /** Whether the host's files contradict their own hash chain. */
   isBroken = false;
   readonly #steps: AsyncIterator<AuditProof>;
   /** The unread lines of the current step, last first. */
   #lines: [number, string][] = [];
-  /** Known once the account has ended. */
+  /** The last index that the account covers. It is infinite until the account has ended. */
   #through = NEVER;
   #blamedGap: AuditGap | undefined;
 
@@ -26,7 +29,7 @@ class Witness {
     this.#steps = steps;
   }
 
-  /** Index of its next line. */
+  /** Index of the host's next unread line. */
   get next(): number {
     return this.#lines.at(-1)?.[0] ?? NEVER;
   }
@@ -54,7 +57,10 @@ class Witness {
     } else if (this.verdict.gaps.push(step.gap) > GAPS_MAX) throw new Error('it reports too many gaps');
   }
 
-  /** The digest of its line at `index`; empty if it has none; undefined if it did not record that index. */
+  /**
+   * Consumes the host's line at `index` and returns its digest. Returns an empty string if the host covers that index
+   * but has no line, and undefined if it did not record that index.
+   */
   take(index: number): string | undefined {
     if (this.next === index) {
       this.verdict.changes += 1;
@@ -72,6 +78,7 @@ class Witness {
     return gap !== undefined || index > this.#through ? undefined : '';
   }
 
+  /** Adds a problem to the host's verdict, unless it is a duplicate or the list is full. */
   blame(problem: AuditProblem): void {
     const { problems } = this.verdict;
     const isKnown = problems.some(
@@ -86,7 +93,10 @@ function names(witnesses: readonly Witness[]): string {
   return first.join(', ') + (witnesses.length > 3 ? ' and others' : '');
 }
 
-/** Blames the hosts whose version has less support. Hosts with a broken chain only count in a tie. */
+/**
+ * Blames the hosts whose version of the line at `index` has less support. `versions` groups the hosts by digest. Hosts
+ * with a broken chain count only in a tie.
+ */
 function judge(index: number, versions: ReadonlyMap<string, Witness[]>): void {
   const sound = (group: Witness[]): number => group.filter(({ isBroken }) => !isBroken).length;
   const order = (a: Witness[], b: Witness[]): number => sound(b) - sound(a) || b.length - a.length;
@@ -124,7 +134,7 @@ function compareAt(index: number, witnesses: readonly Witness[]): void {
   if (versions.size > 1) judge(index, versions);
 }
 
-/** The verdict on each host. A host whose account fails counts as not reached. */
+/** Compares the accounts, and returns a verdict on each host. A host whose account fails counts as not reached. */
 export async function compare(accounts: ReadonlyMap<string, AsyncIterator<AuditProof>>): Promise<AuditVerdict[]> {
   const all = [...accounts].map(([host, steps]) => new Witness(host, steps));
   for (;;) {

@@ -1,8 +1,10 @@
 /**
- * The files of one series of audit lines:
+ * Reads and writes the files of one series of audit lines. A hash chain links each line to the one before, so that
+ * tampering shows.
  *
  * - `NUMBER-DAY[-CLUSTER].jsonl`: a segment, with nothing but the lines.
- * - `NUMBER-DAY[-CLUSTER].chain`: rows of `INDEX HASH`. The first is the end of the previous segment. Then each line has one.
+ * - `NUMBER-DAY[-CLUSTER].chain`: rows of `INDEX HASH`. The first row is the end of the previous segment. Then each
+ *   line has a row.
  * - `head`: where the series begins and ends. A write counts once the head includes it.
  */
 
@@ -15,7 +17,9 @@ import { unlessCode } from '../base/files.ts';
 
 /** Length of a day in ms. */
 export const DAY_MS = 86_400_000;
-/** The head is overwritten in place. One sector is written whole, and needs no new space. */
+/**
+ * Size of the head file, which is overwritten in place. A single sector is written atomically, and needs no new space.
+ */
 const HEAD_BYTES = 512;
 /** Maximum number of bytes that are read from a file. n3xd never writes one of this size. */
 const FILE_BYTES_MAX = 32 * 1_048_576;
@@ -24,7 +28,7 @@ const WRITING = constants.O_WRONLY | constants.O_CREAT | constants.O_NOFOLLOW;
 
 const count = z.int().min(0);
 const headSchema = z.object({
-  /** Number of the first kept segment, and the chain before it. */
+  /** Number of the first kept segment, and the chain's hash just before that segment. */
   first: count,
   start: z.string(),
   /** The segment that is being written, and the sizes of its two files. */
@@ -58,7 +62,7 @@ export const EMPTY_HEAD: Head = {
 /** One file of lines with its chain. */
 export interface Segment {
   readonly name: string;
-  /** Path without the ending. */
+  /** Path without the file extension. */
   readonly path: string;
   readonly number: number;
   /** Start of the day (UTC) on which it was written. */
@@ -71,7 +75,7 @@ export function link(chain: string, line: string): string {
   return hash('sha256', chain + line);
 }
 
-/** The segments in a directory, oldest first. One of the two files is enough. */
+/** Lists the segments in a directory, oldest first. A segment counts even if only one of its two files exists. */
 export async function listSegments(directory: string): Promise<Segment[]> {
   const files = (await unlessCode(readdir(directory), 'ENOENT')) ?? [];
   const names = new Set(files.map((file) => file.replace(/\.(?:jsonl|chain)$/, '')));
@@ -106,12 +110,12 @@ export function parseRow(row = ''): { index: number; chain: string } {
   return { index: Number(index), chain };
 }
 
-/** The end of the segment before this one. */
+/** Returns the index and hash at which the previous segment ended. */
 export async function startOf({ path }: Segment): Promise<{ index: number; chain: string }> {
   return parseRow((await readRows(`${path}.chain`, 0, 128))[0]);
 }
 
-/** Undefined if the text is not JSON of this schema. */
+/** Parses JSON with a schema. Returns undefined if the text is not JSON, or does not match. */
 export function parseAs<T>(schema: z.ZodType<T>, text = ''): T | undefined {
   try {
     return schema.safeParse(JSON.parse(text)).data;
@@ -121,17 +125,17 @@ export function parseAs<T>(schema: z.ZodType<T>, text = ''): T | undefined {
   }
 }
 
-/** A missing or damaged head counts as empty. The chain then breaks, and a verification shows that. */
+/** Reads the head. A missing or damaged head counts as empty. The chain then breaks, and a verification shows that. */
 export async function readHead(directory: string): Promise<Head> {
   return parseAs(headSchema, (await readRows(join(directory, 'head')))[0]) ?? EMPTY_HEAD;
 }
 
-/** Durable when it resolves. */
+/** Overwrites the head. It is durable when this resolves. */
 export function writeHead(directory: string, head: Head): Promise<void> {
   return writeDurably(join(directory, 'head'), `${JSON.stringify(head).padEnd(HEAD_BYTES - 1)}\n`, WRITING);
 }
 
-/** Appends, unless the flags say otherwise. */
+/** Writes to a file and syncs it to disk. Appends, unless `flags` say otherwise. */
 export async function writeDurably(path: string, text: string, flags = WRITING | constants.O_APPEND): Promise<void> {
   await using file = await open(path, flags, 0o600);
   await file.writeFile(text);

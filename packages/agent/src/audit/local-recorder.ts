@@ -1,10 +1,10 @@
-/** Records lines that only this host has. */
+/** Writes the audit lines that exist only on this host: allowed accesses and refusals. */
 import type { AuditLine } from '@n3x/core/model/user/audit';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { Batches, lineText, timeText, WAITING_MAX } from './batches.ts';
 import type { Row, Series } from './series.ts';
 
-/** The waiting lines of one series. */
+/** Queues the lines of one series, and writes them in batches. */
 export class LocalRecorder {
   readonly batches: Batches;
   readonly #series: Series;
@@ -18,14 +18,14 @@ export class LocalRecorder {
     this.batches = new Batches(() => this.#writeWaiting(), journal);
   }
 
-  /** Writes the line soon. If too many are waiting, it is only counted. */
+  /** Queues the line for the next batch. If the queue is full, the line is dropped and counted as lost. */
   add(line: AuditLine): void {
     if (this.#waiting.size < WAITING_MAX) this.#waiting.add({ index: 0, text: lineText(line) });
     else this.#lost += 1;
     this.batches.soon();
   }
 
-  /** Writes the line now, or gives it up. Returns whether it is durable. */
+  /** Writes the line now, and drops it if that fails. Returns whether it is durable. */
   async addNow(line: AuditLine): Promise<boolean> {
     const row = { index: 0, text: lineText(line) };
     this.#waiting.add(row);

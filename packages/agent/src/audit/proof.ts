@@ -1,4 +1,7 @@
-/** A host's account of its audit log: where the files contradict their chain, and a digest of each change. */
+/**
+ * Produces a host's account of its audit log for `compare.ts`. The account is a stream of steps that name where the
+ * files contradict their hash chain, and give a digest of each change.
+ */
 import { hash } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import type { AuditProblem, AuditProof } from '@n3x/core/api/audit-routes';
@@ -9,7 +12,7 @@ import { link, parseAs, parseRow, readRows, type Segment, startOf } from './file
 import { LINES_PER_TURN, type Reading } from './search.ts';
 import type { Series, SeriesView } from './series.ts';
 
-/** Throws if retention has removed a segment that was just read. That must not look like tampering. */
+/** Throws if retention has removed a segment that was just read, so that the removal does not look like tampering. */
 async function requireKept(series: Series, { number }: Segment): Promise<void> {
   if (number >= (await series.head()).first) return;
   throw new N3xError('N3X_OVERLOADED', 'old audit files were removed during the check: try again');
@@ -40,6 +43,7 @@ async function firstBreak(
   return undefined;
 }
 
+/** Verifies the hash chain of one series, and yields its problems. */
 async function* checkChain(log: AuditLog, name: SeriesName): AsyncGenerator<AuditProof> {
   const { head, segments } = await log.series[name].view();
   const broken = (index: number, where: string): AuditProof => {
@@ -55,14 +59,17 @@ async function* checkChain(log: AuditLog, name: SeriesName): AsyncGenerator<Audi
     const start = parseRow(rows[0]);
     if (start.chain !== chain) yield broken(start.index, `before ${file}`);
     const problem = await firstBreak(file, lines, rows);
-    // An empty step tells the reader that the work goes on.
+    // An empty step tells the reader that the check is still running.
     yield problem === undefined ? { type: 'digests', lines: [] } : { type: 'problem', problem };
     chain = parseRow(rows.at(-1)).chain;
   }
   if (chain !== head.chain) yield broken(head.last, `at the end of ${name}`);
 }
 
-/** Turns lines into steps. A recovered cluster continues the indexes of its predecessor, so both form one sequence. */
+/**
+ * Turns audit lines into the steps of an account. A recovered cluster continues the indexes of its predecessor, so both
+ * form one sequence.
+ */
 class Digests {
   readonly #applied: number;
   /** The first index that the lines so far say nothing about. */
@@ -119,7 +126,7 @@ async function* digestsOf(
   yield { type: 'end', through: isCurrent ? head.through : 0 };
 }
 
-/** Reads the whole log from the disk, one file at a time. */
+/** Yields this host's account. It reads the whole log from the disk, one file at a time. */
 export async function* prove(log: AuditLog, reading: Reading): AsyncGenerator<AuditProof> {
   await log.flush(reading.index());
   const { failure, series } = log;

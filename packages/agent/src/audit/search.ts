@@ -13,22 +13,22 @@ export const LINES_PER_TURN = 500;
 
 /** What readers need to know about the host's cluster. */
 export interface Reading {
-  /** The ids of the clusters that it was recovered from, and last its own. */
+  /** The ids of the clusters that it was recovered from, followed by its own id. */
   readonly lineage: readonly string[];
   /** The applied index. */
   readonly index: () => number;
   readonly signal: AbortSignal;
 }
 
-/** A line as its reader may see it; undefined if not at all. */
-export type Sight = (line: AuditLine) => AuditLine | undefined;
+/** Returns a line as the caller may see it, or undefined if the line is hidden entirely. */
+export type Redactor = (line: AuditLine) => AuditLine | undefined;
 
-/** The filter applies to what the reader sees, so it cannot find out hidden values. */
-type Filter = AuditFilter & { readonly sight: Sight };
+/** The filter is applied after `sight`, so that a caller cannot use it to probe for hidden values. */
+type Filter = AuditFilter & { readonly sight: Redactor };
 
 interface Found {
   readonly items: AuditLine[];
-  /** Number of a segment, and an offset in it. */
+  /** Where the next search continues: the number of a segment, and an offset in it. */
   place: readonly number[];
   more: boolean;
   unreadable: number;
@@ -38,7 +38,8 @@ function matches(line: AuditLine, filter: AuditFilter): boolean {
   const { principal, action, project, host, refused, sinceMs = 0, untilMs = Number.POSITIVE_INFINITY } = filter;
   const atMs = Date.parse(line.time);
   if (atMs < sinceMs || atMs > untilMs || (host !== undefined && line.host !== host)) return false;
-  // Missing lines might have matched. But nearly every host has begun later than its cluster, which is no news.
+  // Gaps match, because the missing lines might have matched. The gap at the start is left out, since nearly every host
+  // is younger than its cluster.
   if (line.type === 'gap') return line.reason !== 'start';
   if (line.type === 'lost') return true;
   return (
@@ -55,7 +56,7 @@ export function byTime(a: AuditLine, b: AuditLine): number {
   return a.time === b.time ? index(a) - index(b) : a.time < b.time ? -1 : 1;
 }
 
-/** Takes a line if it matches. Returns false if it does not fit. */
+/** Adds a line to `found` if it matches. Returns false if the line would exceed the limit. */
 function take(found: Found, text: string, filter: Filter): boolean {
   const stored = parseAs(auditLineSchema, text);
   const line = stored && filter.sight(stored);
@@ -72,7 +73,7 @@ async function lastLines(segments: SeriesView['segments'], filter: Filter, signa
   const place = last === undefined ? [0, 0] : [last.number, last.bytes ?? (await sizesOf(last.path)).bytes];
   const found: Found = { items: [], place, more: false, unreadable: 0 };
   for (const { path, bytes, dayMs } of filter.limit === 0 ? [] : segments.toReversed()) {
-    // The second day allows for the clocks of other hosts.
+    // Skip segments from before `sinceMs`. The extra day allows for the clock skew of other hosts.
     if (found.more || dayMs + 2 * DAY_MS < (filter.sinceMs ?? 0)) continue;
     for (const [at, text] of (await readRows(`${path}.jsonl`, 0, bytes)).reverse().entries()) {
       if (at % LINES_PER_TURN === 0) await setImmediate(undefined, { signal });
@@ -103,7 +104,10 @@ async function linesAfter(
   return found;
 }
 
-/** The last `limit` lines that match. With `after`, the next lines, up to `limit` of each series. */
+/**
+ * Returns the last `limit` lines that match. With the cursor `after`, returns the lines that follow it, up to `limit`
+ * of each series.
+ */
 export async function search(
   log: AuditLog,
   query: RouteQuery<'getLocalAudit'> & Filter,

@@ -1,4 +1,7 @@
-/** A series of chained lines on the disk: appends that are whole or absent after a crash, daily files, and retention. */
+/**
+ * Stores a series of hash-chained audit lines on disk, in daily files with retention. After a crash, an append is
+ * either complete or absent. `files.ts` describes the files.
+ */
 
 import { dirname, join } from 'node:path';
 import { syncDirectory } from '../base/atomic-file.ts';
@@ -16,10 +19,10 @@ import {
   writeHead,
 } from './files.ts';
 
-/** Size from which a day continues in another file. Readers load one file at a time. */
+/** Size at which a new segment begins within the same day. Readers load one file at a time. */
 const SEGMENT_BYTES = 4 * 1_048_576;
 
-/** A line in ASCII, without its newline. Lines of one host alone have index 0. */
+/** A line in ASCII, without its newline. Lines that only this host has, such as accesses, have index 0. */
 export interface Row {
   readonly index: number;
   readonly text: string;
@@ -30,11 +33,13 @@ export interface SeriesOptions {
   readonly retentionMs: number;
   readonly maxBytes: number;
   readonly nowMs: () => number;
-  /** Called when the size limit removes a file before its time. */
+  /** Called when the size limit removes a file before its retention has ended. */
   readonly onCrowdedOut: (file: string) => void;
 }
 
-/** A series between two writes. Only the growing segment has sizes: do not read beyond them. */
+/**
+ * The state of a series between two writes. Only the segment that is being written has sizes. Do not read beyond them.
+ */
 export interface SeriesView {
   readonly head: Head;
   readonly segments: readonly (Segment & { readonly bytes?: number; readonly chainBytes?: number })[];
@@ -52,16 +57,17 @@ export class Series {
     this.#segmentBytes = Math.min(SEGMENT_BYTES, options.maxBytes / 8);
   }
 
-  #inTurn<T>(work: (head: Head) => Promise<T>): Promise<T> {
+  /** Runs `work` after all earlier work, with the current head. */
+  #enqueue<T>(work: (head: Head) => Promise<T>): Promise<T> {
     const done = this.#turn.then(async () => work(this.#head ?? (await this.#load())));
     this.#turn = done.catch(() => {
-      // The caller gets the error. The disk knows best how far the work came.
+      // The caller gets the error. Reload the head next time, because only the disk tells how far the work got.
       this.#head = undefined;
     });
     return done;
   }
 
-  /** Reads the head, and takes back a write that did not reach it. */
+  /** Reads the head, and rolls back an append that the head does not include. */
   async #load(): Promise<Head> {
     const { directory } = this.#options;
     let head = await readHead(directory);
@@ -95,12 +101,12 @@ export class Series {
 
   /** The current head. */
   head(): Promise<Head> {
-    return this.#inTurn(async (head) => head);
+    return this.#enqueue(async (head) => head);
   }
 
-  /** What a reader needs. */
+  /** Returns the head and the kept segments, for reading. */
   view(): Promise<SeriesView> {
-    return this.#inTurn(async (head) => {
+    return this.#enqueue(async (head) => {
       const kept = (await listSegments(this.#options.directory)).filter(({ number }) => number >= head.first);
       const sized = kept.map(async (one) =>
         one.name === head.segment ? { ...one, ...(await sizesOf(one.path)) } : one,
@@ -111,7 +117,7 @@ export class Series {
 
   /** Appends the rows and sets fields of the head, all or nothing. Durable when it resolves. */
   append(rows: readonly Row[], next: Partial<Head> = {}): Promise<unknown> {
-    return this.#inTurn(async (before) => {
+    return this.#enqueue(async (before) => {
       if (rows.length === 0) return await this.#commit({ ...before, ...next });
       const head = await this.#withSegment(before);
       const { directory } = this.#options;
@@ -153,7 +159,7 @@ export class Series {
 
   /** Removes the oldest segments that are beyond the retention or the size limit. */
   prune(): Promise<unknown> {
-    return this.#inTurn((head) => this.#prune(head));
+    return this.#enqueue((head) => this.#prune(head));
   }
 
   async #prune(before: Head): Promise<Head> {

@@ -1,4 +1,4 @@
-/** Tells why a store may be ahead of the audit log when a host starts. */
+/** Explains why the stored state may be ahead of the audit log when a host starts. */
 import { PERMIT_SINCE } from '@n3x/core/machine/command';
 import { CLUSTER_KEY } from '@n3x/core/machine/state/record';
 import { decodeRecord } from '@n3x/core/machine/state/record-codec';
@@ -11,13 +11,17 @@ export interface StoredPosition {
   readonly reason: AuditGap['reason'];
 }
 
-/** The reason is `unrecorded` if the store offers no harmless one. */
+/**
+ * Returns the index of the stored state, with the reason for a possible gap in the audit log. The reason is
+ * `unrecorded` if the store shows no harmless cause.
+ */
 export function storedPosition({ applied, compacted, records }: StoredState): StoredPosition {
   const to = applied.index;
   // The host stopped between storing a snapshot and recording its gap.
   if (to === compacted.index) return { to, reason: 'snapshot' };
   const bytes = records.get(CLUSTER_KEY);
   const cluster = bytes === undefined ? undefined : decodeRecord(CLUSTER_KEY, bytes);
-  // Builds without an audit log cannot read the format with permits.
+  // Versions of n3x without an audit log cannot read the command format that has permits. So only a cluster below that
+  // format may have run such a version.
   return { to, reason: cluster?.kind === 'cluster' && cluster.commandFormat < PERMIT_SINCE ? 'older' : 'unrecorded' };
 }

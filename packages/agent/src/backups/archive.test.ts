@@ -8,7 +8,7 @@ import { tarHeader } from '@n3x/core/base/tar';
 import t from 'tap';
 import { scratch } from '../base/test-scratch.ts';
 import { readArchive, writeArchive } from './archive.ts';
-import { intoImages } from './image-writer.ts';
+import { writeIntoImages } from './image-writer.ts';
 import { type Piece, piecesOf, WINDOW } from './pieces.ts';
 import { sampleImage, sampleManifest } from './test-backups.ts';
 
@@ -29,7 +29,7 @@ t.test('archives of VMs', async (t) => {
     const copy = join(directory, 'copy');
     await writeFile(copy, '');
     await truncate(copy, image.bytes);
-    await intoImages([copy], (piece) => readArchive(Readable.from([archive]), 'the file', { piece }));
+    await writeIntoImages([copy], (piece) => readArchive(Readable.from([archive]), 'the file', { piece }));
     t.ok((await readFile(copy)).equals(await readFile(image.path)));
     t.ok((await stat(copy)).blocks * 512 < 1_048_576);
     t.ok(archive.length < 40_000, 'zeros are left out');

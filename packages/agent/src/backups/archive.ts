@@ -1,4 +1,8 @@
-/** Writes and reads a saved VM as a tar stream. `restic dump` makes the same stream from a backup in format 1. */
+/**
+ * Writes and reads a saved VM as a tar stream. `restic dump` makes the same stream from a backup in format 1. The
+ * stream has `vm.json` (the manifest), then the pieces (chunks of volume data, named by offset and hash), then
+ * `whole.json` (the index of the pieces).
+ */
 
 import { createHash } from 'node:crypto';
 import { INDEX_FILE, MANIFEST_BYTES_MAX, MANIFEST_FILE } from '@n3x/core/api/vm-archive';
@@ -17,7 +21,10 @@ const LIST_BYTES_MAX = 256 * 1_048_576;
 const LIST_START = '"pieces":{';
 const MIB = 1_048_576;
 
-/** The formats differ only in their pieces. So the number in `vm.json` stays in this file, and a manifest always has 1. */
+/**
+ * Recognises a `vm.json` in format 2. The formats differ only in their pieces, so only this module sees the real
+ * number, and a parsed manifest always has `format: 1`.
+ */
 const secondFormatSchema = z.looseObject({ format: z.literal(2) });
 
 /** The content of `vm.json`. */
@@ -25,7 +32,7 @@ export function manifestFile(manifest: Manifest, format: 1 | 2): Buffer {
   return Buffer.from(`${JSON.stringify({ ...manifest, format }, null, 2)}\n`);
 }
 
-/** The stream of an export. */
+/** Yields the tar stream of an export. `count` is called with the number of bytes of each read from a volume. */
 export async function* writeArchive(
   manifest: Manifest,
   images: readonly Image[],
@@ -49,14 +56,14 @@ export async function* writeArchive(
   yield new Uint8Array(2 * TAR_BLOCK);
 }
 
-/** The error for a backup or a file, which `what` names. */
+/** Returns the `N3X_CORRUPT` error for a damaged backup or file. `what` names it. */
 export function damaged(what: string, how: string): N3xError {
   return new N3xError('N3X_CORRUPT', `${what} is damaged: ${how}`);
 }
 
 /**
- * The list that `whole.json` must have for the pieces so far. A user's file is only compared with it: to parse a long
- * text would stop n3xd for longer than its lease.
+ * A running hash of the list of pieces that `whole.json` must contain. The list in a user's file is compared with it
+ * and never parsed, because parsing a long text would block n3xd for longer than its lease.
  */
 class ExpectedList {
   readonly #hash = createHash('sha256');
@@ -68,7 +75,7 @@ class ExpectedList {
     this.bytes += entry.length;
   }
 
-  /** The text of `whole.json` with an empty list. Undefined when it has another list. */
+  /** Returns the text of `whole.json` with its list emptied, or undefined if that list is not the expected one. */
   async cutFrom(index: Buffer): Promise<string | undefined> {
     const start = index.indexOf(LIST_START) + LIST_START.length;
     const end = start + this.bytes;
@@ -80,8 +87,8 @@ class ExpectedList {
 }
 
 /**
- * The plain files of a tar stream. Its end is an error, because the reader stops at the last file. Each piece
- * overwrites the one before, which spares the garbage collector most of its work.
+ * Yields the regular files of a tar stream. Reaching the end of the stream is an error, because the consumer stops at
+ * the last file. Each piece reuses the buffer of the one before, which spares the garbage collector most of its work.
  */
 export async function* filesIn(
   stream: AsyncIterable<Uint8Array>,
@@ -140,8 +147,8 @@ export interface Sink {
 }
 
 /**
- * Reads a saved VM, and checks every byte. Rejects with `N3X_CORRUPT` unless it is whole. The stream stays open.
- * `readSecond` reads what follows `vm.json` in format 2, which no export has.
+ * Reads a saved VM into `sink`, and checks every byte. Rejects with `N3X_CORRUPT` unless it is intact. The stream stays
+ * open. `readSecond` reads what follows `vm.json` in format 2, which exports never use.
  */
 export async function readArchive(
   stream: AsyncIterable<Uint8Array>,

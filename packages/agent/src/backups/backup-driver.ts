@@ -24,9 +24,9 @@ import { readTemplate, saveTemplates } from './templates.ts';
 import { MEMORY_DIRECTORY } from './tree-stage.ts';
 import type { Work } from './work.ts';
 
-/** Fewest ms between two reports of an action's progress. */
-const MOVED_MS = 1_000;
-/** A check has a cache of its own, which stays when restic is killed. */
+/** Minimum time in ms between two reports of an action's progress. */
+const PROGRESS_INTERVAL_MS = 1_000;
+/** Name prefix of the temporary cache of `restic check`, which is left behind when restic is killed. */
 const CHECK_CACHE = 'restic-check-cache-';
 
 /** What the driver needs of its host. */
@@ -37,16 +37,16 @@ export interface BackupDriverOptions extends Pick<Work, 'store' | 'images' | 'te
   readonly journal: JournalPort;
   /** Called when an action has created volumes. */
   onFilled(): void;
-  /** Called when a job may have ended that has left half-filled volumes. */
+  /** Called when a job may have failed and left half-filled volumes. */
   onAbandoned(): void;
-  /** It exists once the driver starts. */
+  /** Returns the host's loop, which exists once the driver starts. */
   loop(): ReturnType<Work['loop']> & {
     handle(input: DriverInput): void;
     subscribe(listener: { changed(changes: readonly ObjectChange[]): void; reset(): void }): () => void;
   };
 }
 
-async function act(work: Work, action: BackupAction): Promise<BackupResult> {
+async function runAction(work: Work, action: BackupAction): Promise<BackupResult> {
   if (action.type === 'save') return await save(work, action);
   if (action.type === 'copy') return await copy(work, action);
   if (action.type === 'verify') return await verify(work, action);
@@ -67,14 +67,17 @@ async function act(work: Work, action: BackupAction): Promise<BackupResult> {
   return {};
 }
 
-/** Whether only a user can end the cause of a failure. A missing key file or repository may come back after a boot. */
-function lasts(error: unknown): boolean {
+/**
+ * Whether a failure lasts until a user fixes its cause. A missing key file or repository does not count, because it may
+ * come back after a boot.
+ */
+function isPermanent(error: unknown): boolean {
   if (!(error instanceof ResticError))
     return error instanceof N3xError && ['N3X_CORRUPT', 'N3X_INVALID'].includes(error.code);
   return ['key', 'full', 'hostFull', 'damaged'].includes(error.problem);
 }
 
-function failure(error: unknown, host: string): BackupOutcome {
+function failedOutcome(error: unknown, host: string): BackupOutcome {
   const code = errorCode(error) ?? '';
   if (code === 'ENOSPC' || code === 'EDQUOT')
     return { ok: false, isPoolFull: true, message: `a pool of host ${host} is full: free some space, and try again` };
@@ -86,7 +89,7 @@ function failure(error: unknown, host: string): BackupOutcome {
     message: text.replace(/\s*\n\s*/g, '; '),
     ...(code === 'N3X_CORRUPT' && { isUnreadable: true }),
     ...(error instanceof ResticError && error.problem === 'full' && { isTargetFull: true }),
-    ...(!lasts(error) && { isPassing: true }),
+    ...(!isPermanent(error) && { isPassing: true }),
   };
 }
 
@@ -96,9 +99,9 @@ export class BackupDriver implements BackupPort {
   readonly #options: BackupDriverOptions;
   readonly #host: ResticHost;
   readonly #running = new Map<number, { readonly job: string; abort(): void; readonly ended: Promise<void> }>();
-  /** The removal of what an earlier n3xd has left, by directory. None of them rejects. */
+  /** The start-up clean-ups of files that an earlier n3xd left behind, by directory. None of these promises rejects. */
   readonly #sweeps = new Map<string, Promise<void>>();
-  /** Undefined unless it is started. */
+  /** Undefined unless the driver is running. */
   #unsubscribe: (() => void) | undefined;
 
   constructor(options: BackupDriverOptions) {
@@ -114,13 +117,13 @@ export class BackupDriver implements BackupPort {
       reset: () => this.#sweepJobs(true),
     });
     for (const directory of [this.#home, MEMORY_DIRECTORY, ...store.pools.map(({ path }) => path)]) {
-      // Earlier builds had their stages in the pools, and at first one for all targets.
+      // Older versions of n3x kept their staging folders in the pools, at first one folder for all targets.
       this.#sweeps.set(directory, this.#sweep(directory, this.#stagePrefix));
     }
     this.#sweeps.set(cacheOf(this.#host), this.#sweep(cacheOf(this.#host), CHECK_CACHE));
   }
 
-  /** Ends all work. The jobs stay in the log, and the next n3xd goes on with them. */
+  /** Aborts all work. The jobs stay in the log, and the next n3xd continues them. */
   async stop(): Promise<void> {
     this.#unsubscribe?.();
     this.#unsubscribe = undefined;
@@ -133,7 +136,9 @@ export class BackupDriver implements BackupPort {
   perform(token: number, action: BackupAction): void {
     const controller = new AbortController();
     // No run of restic outlives its action.
-    const ended = this.#finish(token, action, controller.signal).finally(() => action.target && controller.abort());
+    const ended = this.#runAndReport(token, action, controller.signal).finally(
+      () => action.target && controller.abort(),
+    );
     this.#running.set(token, { job: action.job, abort: () => controller.abort(), ended });
   }
 
@@ -160,12 +165,16 @@ export class BackupDriver implements BackupPort {
     return resticDirectory(this.#options.dataDir);
   }
 
-  /** The start of the names of this member's stages. Several clusters may share the directory of a pool. */
+  /**
+   * The name prefix of this host's staging folders. It has the cluster's id, because several clusters may share the
+   * directory of a pool.
+   */
   get #stagePrefix(): string {
     const { clusterId, hostId } = this.#options.membership;
     return `.backup-${clusterId}-${hostId}-`;
   }
 
+  /** Whether the change shows a failed job of this host that was creating or replacing volumes. */
   #abandons({ object }: ObjectChange): boolean {
     if (object?.kind !== 'backup' || object.hostId !== this.#options.membership.hostId) return false;
     return object.state === 'failed' && (object.creates ?? object.replaces) !== undefined;
@@ -181,6 +190,7 @@ export class BackupDriver implements BackupPort {
     return this.#unsubscribe !== undefined && job !== undefined && isActive(job);
   }
 
+  /** Removes the entries of `directory` that begin with `prefix`. Failures are only logged. */
   async #sweep(directory: string, prefix: string): Promise<void> {
     try {
       const names = (await readdir(directory)).filter((name) => `${name}-`.startsWith(prefix));
@@ -191,8 +201,8 @@ export class BackupDriver implements BackupPort {
     }
   }
 
-  /** Never rejects. */
-  async #finish(token: number, action: BackupAction, signal: AbortSignal): Promise<void> {
+  /** Runs an action, and reports its progress and outcome to the loop. Never rejects. */
+  async #runAndReport(token: number, action: BackupAction, signal: AbortSignal): Promise<void> {
     const { store, images, templates, mirrors, name, loop } = this.#options;
     let bytes = 0;
     let cursor: Cursor | undefined;
@@ -219,7 +229,7 @@ export class BackupDriver implements BackupPort {
         signal.throwIfAborted();
         bytes += more;
         cursor = upTo && { ...upTo, bytes };
-        if (performance.now() - reportedAtMs >= MOVED_MS) report();
+        if (performance.now() - reportedAtMs >= PROGRESS_INTERVAL_MS) report();
       },
       expect: (totalBytes) => {
         known = { totalBytes };
@@ -231,9 +241,9 @@ export class BackupDriver implements BackupPort {
       },
     };
     await this.#sweeps.get(cacheOf(this.#host));
-    const outcome = await act(work, action).then(
+    const outcome = await runAction(work, action).then(
       (result): BackupOutcome => ({ ...result, ok: true }),
-      (error: unknown) => failure(error, name),
+      (error: unknown) => failedOutcome(error, name),
     );
     this.#running.delete(token);
     if (outcome.ok && 'volumes' in action) this.#options.onFilled();

@@ -1,4 +1,8 @@
-/** The backups in a repository. Their tags say all that a list needs, so no cluster has to remember them. */
+/**
+ * Lists the backups in a restic repository. Their tags hold everything that a listing needs, so no cluster has to
+ * remember them. A large backup takes several runs of restic, and each run before the last leaves a partial snapshot,
+ * called a step.
+ */
 
 import type { BackupHeader } from '@n3x/core/api/backup-file';
 import { N3xError } from '@n3x/core/base/errors';
@@ -12,15 +16,15 @@ import { z } from 'zod';
 import type { Restic } from './restic.ts';
 import { ResticError } from './restic-error.ts';
 
-/** The tags of a backup, and of a step on the way to one. */
+/** The tags of a complete backup, and of a step. */
 export const WHOLE_TAG = 'n3x';
 export const STEP_TAG = 'n3x-step';
-/** The tag of a template. It has the files of a VM with one volume. */
+/** The tag of a template's backup, which has the same files as the backup of a VM with one volume. */
 export const TEMPLATE_TAG = 'n3x-template';
 /** The tag of a cluster's state. */
 export const STATE_TAG = 'n3x-state';
 
-/** Maximum number of further runs for one list, and of ids in each of them. */
+/** Maximum number of additional runs of restic for one listing, and of ids per run. */
 const REREADS_MAX = 4;
 const IDS_MAX = 10_000;
 
@@ -44,12 +48,12 @@ export function tagsOf({ name, uid, cluster, consistency, volumes }: Manifest, f
   return Object.entries(tags).flatMap(([key, value]) => ((value ?? null) === null ? [] : `n3x-${key}=${value}`));
 }
 
-/** The further tags of a step. Those of one backup have the same time, so a number orders them. */
+/** The additional tags of a step. All steps of one backup have the same time, so a number orders them. */
 export function stepTags(number: number): string[] {
   return [STEP_TAG, `n3x-number=${number}`];
 }
 
-/** The tags that describe a state. */
+/** The tags that describe a backup of the cluster's state. */
 export function stateTags({ clusterId, index, madeOn }: BackupHeader, recoveries: readonly Recovery[]): string[] {
   const formerly = recoveries.map(({ fromClusterId, atMs }) => `n3x-formerly=${fromClusterId}@${Math.round(atMs)}`);
   return [STATE_TAG, `n3x-cluster=${clusterId}`, `n3x-order=${index}`, `n3x-host=${madeOn}`, ...formerly];
@@ -72,16 +76,16 @@ function statesIn(snapshots: Read['snapshots']): SavedState[] {
 /** What one run of restic has read. */
 interface Read {
   readonly snapshots: NonNullable<z.infer<typeof snapshotsSchema>>;
-  /** Whether restic has had nothing to complain about. */
+  /** Whether restic wrote nothing to stderr. */
   readonly isClean: boolean;
-  /** The first digits of a snapshot that the server did not send. Then the run was ended. */
+  /** The first digits of the id of a snapshot that the server did not send. If set, the run was aborted. */
   readonly refused?: string | undefined;
 }
 
-/** Reads all snapshots, or only some. `words` are further arguments. */
-async function readSnapshots(restic: Restic, words: readonly string[]): Promise<Read> {
+/** Runs `restic snapshots`, with extra arguments that may select some snapshots. */
+async function readSnapshots(restic: Restic, args: readonly string[]): Promise<Read> {
   try {
-    const { stdout, stderr } = await restic.run(['snapshots', '--no-lock', '--json', ...words], { isImpatient: true });
+    const { stdout, stderr } = await restic.run(['snapshots', '--no-lock', '--json', ...args], { isImpatient: true });
     const parsed = snapshotsSchema.safeParse(parseJson(stdout));
     if (parsed.success) return { snapshots: parsed.data ?? [], isClean: stderr === '' };
   } catch (error) {
@@ -117,8 +121,9 @@ function gapText({ target }: Restic, unread: readonly string[]): string {
 }
 
 /**
- * All snapshots that can be read, and the ids of the others. restic skips what it cannot read, and exits with 0. Its
- * warnings may also be harmless, so after any of them the names of the files decide.
+ * Returns all readable snapshots, and the ids of the unreadable ones. restic skips what it cannot read, and still exits
+ * with 0. Its warnings may also be harmless, so after any warning the result is compared with the repository's list of
+ * snapshot files.
  */
 async function readAll(restic: Restic): Promise<Pick<Read, 'snapshots'> & { readonly unread: readonly string[] }> {
   const reads = [await readSnapshots(restic, [])];
@@ -128,7 +133,7 @@ async function readAll(restic: Restic): Promise<Pick<Read, 'snapshots'> & { read
     return ids.filter((id) => !known.has(id));
   };
   const ids = reads[0]?.isClean === true ? [] : await restic.list('snapshots');
-  // Others are new, damaged only in the cache, or were left out when a run was ended.
+  // Read the missing ids again. They may be new, damaged only in the cache, or left out by an aborted run.
   while (reads.length <= REREADS_MAX) {
     const wanted = unreadOf(ids).filter((id) => !reads.some(({ refused }) => refused && id.startsWith(refused)));
     if (wanted.length === 0) break;

@@ -1,4 +1,4 @@
-/** The cluster's state as a file, and as a snapshot in a repository. */
+/** Encodes the cluster's state as a file, and stores that file as a snapshot in a restic repository. */
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { BACKUP_FORMAT, type BackupHeader, writeBackup } from '@n3x/core/api/backup-file';
@@ -40,7 +40,10 @@ async function* framesOf(header: BackupHeader, objects: readonly RecordObject[])
   }
 }
 
-/** The file with the state as of this call. Objects never change, so the state may move on while it is read. */
+/**
+ * Returns the header and frames of a file with the state as of this call. Objects are immutable, so the state may
+ * advance while the frames are read.
+ */
 export function stateFile(
   state: ClusterState,
   host: { readonly name: string; readonly term: number; readonly version: string },
@@ -63,7 +66,10 @@ export function stateFile(
   return { header, frames: framesOf(header, objects) };
 }
 
-/** The key for secrets that follows from a repository's master key. So it is the same under every password. */
+/**
+ * Derives the key for secrets from a repository's master key. It is therefore the same under every password of the
+ * repository.
+ */
 export async function secretsKeyOf(restic: Restic): Promise<OpeningKey> {
   const { stdout } = await restic.run(['cat', 'masterkey', '--no-lock'], { isImpatient: true });
   const master = masterKeySchema.safeParse(parseJson(stdout)).data;
@@ -72,14 +78,17 @@ export async function secretsKeyOf(restic: Restic): Promise<OpeningKey> {
   return await derivedKey(Buffer.from(master.encrypt, 'base64'));
 }
 
-/** Rejects if the secrets are wrapped for an earlier repository at this address. */
+/** Rejects if the secrets are encrypted for an earlier repository at this address. */
 async function checkSecretsKey(restic: Restic, { name, recipient }: BackupTarget): Promise<void> {
   if (recipient === undefined || (await secretsKeyOf(restic)).recipient === recipient) return;
   const message = `its repository was replaced, and cannot open the secrets: run \`n3xctl backup target set ${name} --secrets\`, and make a backup`;
   throw new N3xError('N3X_REFUSED', message);
 }
 
-/** Stores the state, through the folder `stage`. Rejects only when the work is cancelled, because the VM's backup is good. */
+/**
+ * Stores the cluster's state in the target, using the temporary folder `stage`. Rejects only when the work is
+ * cancelled. Other failures are returned, because they do not spoil the VM's backup.
+ */
 export async function saveState(
   work: Pick<Work, 'restic' | 'loop' | 'signal'>,
   target: BackupTarget,

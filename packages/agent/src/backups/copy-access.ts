@@ -1,14 +1,17 @@
-/** One process of restic has one ssh command, one list of authorities and one login for S3. A copy needs two targets. */
+/**
+ * Gives one restic process access to both targets of a copy. That needs workarounds, because a process has only one ssh
+ * command, one list of certificate authorities (CAs) and one S3 login.
+ */
 import { join } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
 import { sftpLogin, type TargetSettings } from '@n3x/core/model/backup/backup-target';
 import { writeFileAtomically } from '../base/atomic-file.ts';
 import { mkdir, readFile } from '../base/disk.ts';
 import { unlessMissing } from '../base/files.ts';
-import { type Access, accessTo, sshCommand, sshOption } from './credentials.ts';
+import { type Access, accessTo, sftpCommandOption, sshCommand } from './credentials.ts';
 import type { ResticHost } from './restic-host.ts';
 
-/** Where NixOS and Debian have the authorities of the system. */
+/** The system's CA bundle on NixOS and Debian. */
 const SYSTEM_AUTHORITIES = '/etc/ssl/certs/ca-certificates.crt';
 
 /** Takes the place of ssh in restic's PATH, and runs the command of the target that restic asks for. */
@@ -21,13 +24,17 @@ case " $* " in
 esac
 `;
 
-/** An SFTP repository with another server, and without its user and port. */
+/** Rewrites an SFTP repository address to name `server`, and drops its user and port. */
 function onServer(server: string, { repository }: TargetSettings): string {
   return repository.startsWith('sftp://')
     ? repository.replace(/^sftp:\/\/[^/]+/, `sftp://${server}`)
     : repository.replace(/^sftp:[^:]+/, `sftp:${server}`);
 }
 
+/**
+ * Installs {@link SSH_SWITCH}, and returns the environment that routes each repository to its own ssh command through a
+ * placeholder host name.
+ */
 async function switchedSsh(from: TargetSettings, to: TargetSettings, host: ResticHost, path = '') {
   const bin = join(host.directory, 'bin');
   await mkdir(bin, { recursive: true, mode: 0o700 });
@@ -43,7 +50,10 @@ async function switchedSsh(from: TargetSettings, to: TargetSettings, host: Resti
   };
 }
 
-/** With any `--cacert`, restic no longer trusts the authorities of the system. */
+/**
+ * Returns the `--cacert` options for both targets. With any `--cacert`, restic no longer trusts the system's CAs, so a
+ * target without a CA file gets the system's bundle.
+ */
 function authorityOptions(both: readonly TargetSettings[], system = SYSTEM_AUTHORITIES): string[] {
   const withTls = both.filter(({ repository }) => /^(?:rest:https:|s3:(?!http:))/.test(repository));
   if (withTls.every(({ caFile }) => caFile === undefined)) return [];
@@ -60,7 +70,7 @@ export async function copyAccess(from: TargetSettings, to: TargetSettings, host:
       'N3X_REFUSED',
       'restic cannot copy between S3 targets with different credentials: use one credentials file',
     );
-  // Each REST login is in its URL. restic would send these two to a server that has none.
+  // Each REST login is already in its URL. restic would send these two variables to a server whose URL has no login.
   const {
     RESTIC_REST_USERNAME: _user,
     RESTIC_REST_PASSWORD: _password,
@@ -68,7 +78,7 @@ export async function copyAccess(from: TargetSettings, to: TargetSettings, host:
   } = from.repository.startsWith('s3:') ? source.env : target.env;
   const isSwitched = both.every(({ repository }) => sftpLogin(repository) !== undefined);
   return {
-    options: [...(isSwitched ? [] : both.flatMap(sshOption)), ...authorityOptions(both, env['SSL_CERT_FILE'])],
+    options: [...(isSwitched ? [] : both.flatMap(sftpCommandOption)), ...authorityOptions(both, env['SSL_CERT_FILE'])],
     env: {
       ...env,
       RESTIC_FROM_REPOSITORY: source.env['RESTIC_REPOSITORY'],

@@ -8,10 +8,11 @@ import { type Restic, ResticError } from './restic.ts';
 import { copyNewsIn, packsShareIn } from './restic-words.ts';
 import type { Work } from './work.ts';
 
-/** Is told how many snapshots are copied. The fraction is of the packs of those that restic is working on. */
+/** Receives the number of copied snapshots. Its fraction is the share of packs copied for the snapshots in progress. */
 type OnCopied = (count: number) => void;
 
-function counter(onCopied: OnCopied): (line: string) => void {
+/** Returns a function that turns the output lines of `restic copy` into calls of `onCopied`. */
+function progressParser(onCopied: OnCopied): (line: string) => void {
   const seen = { begun: 0, saved: 0 };
   return (line) => {
     const news = copyNewsIn(line);
@@ -21,19 +22,22 @@ function counter(onCopied: OnCopied): (line: string) => void {
   };
 }
 
-/** Returns restic's words if the cause may be in one snapshot. Rejects for every other failure. */
-async function attempt(
+/**
+ * Runs `restic copy` once, and returns undefined on success. Returns restic's error message if a single snapshot may be
+ * the cause. Rejects for every other failure.
+ */
+async function tryCopy(
   from: Restic,
   to: Restic,
   ids: readonly string[],
   onCopied: OnCopied,
 ): Promise<string | undefined> {
   try {
-    await to.run(['copy', ...ids], { from, isImpatient: 'forLock', onLine: counter(onCopied) });
+    await to.run(['copy', ...ids], { from, isImpatient: 'forLock', onLine: progressParser(onCopied) });
     return undefined;
   } catch (error) {
     if (!(error instanceof ResticError)) throw error;
-    // restic does not say which repository has failed.
+    // restic does not say which repository has failed, so open each one to find out.
     await from.open();
     await to.open();
     if (error.lacksLock || error.problem === 'silent') {
@@ -46,8 +50,8 @@ async function attempt(
 }
 
 /**
- * Copies these snapshots, unless they are there. It goes on after a damaged one, and returns that failure. restic skips
- * an id that it cannot read, so only a list shows the result.
+ * Copies the snapshots that `to` does not have yet. Continues after a damaged one, and returns the first such failure.
+ * restic skips an id that it cannot read, so only a listing shows what was copied.
  */
 export async function copySnapshots(
   from: Restic,
@@ -57,15 +61,15 @@ export async function copySnapshots(
 ): Promise<string | undefined> {
   // Without an id, restic would copy everything.
   if (ids.length === 0) return undefined;
-  // The reserve must not land below the mount point of a disk that has gone.
+  // Open the repository first, so that the space reserve is not written below the mount point of a missing disk.
   await to.open();
   await keepReserve(to);
-  if (ids.length > 1 && (await attempt(from, to, ids, onCopied)) === undefined) return undefined;
+  if (ids.length > 1 && (await tryCopy(from, to, ids, onCopied)) === undefined) return undefined;
   let failure: string | undefined;
   // One damaged pack can fail the backups of all VMs from one image, so no number of failures ends the copy.
   for (const [before, id] of ids.entries()) {
-    const said = await attempt(from, to, [id], (count) => onCopied(before + count));
-    if (said !== undefined) failure ??= `backup ${shortId(id)} was not copied from ${from.target.name}: ${said}`;
+    const message = await tryCopy(from, to, [id], (count) => onCopied(before + count));
+    if (message !== undefined) failure ??= `backup ${shortId(id)} was not copied from ${from.target.name}: ${message}`;
   }
   return failure;
 }

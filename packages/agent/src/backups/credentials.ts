@@ -1,4 +1,7 @@
-/** Turns the files of a target into restic's options and environment. Their content goes nowhere else. */
+/**
+ * Turns the key and credential files of a backup target into restic's options and environment. Their content goes
+ * nowhere else.
+ */
 
 import { N3xError } from '@n3x/core/base/errors';
 import { sftpLogin, type TargetSettings } from '@n3x/core/model/backup/backup-target';
@@ -22,7 +25,7 @@ const FILE_BYTES_MAX = 1_048_576;
 export interface Access {
   readonly options: readonly string[];
   readonly env: NodeJS.ProcessEnv;
-  /** Texts to remove from restic's output. */
+  /** Secret strings to redact from restic's output. */
   readonly secrets: readonly string[];
 }
 
@@ -73,13 +76,19 @@ export function sshCommand(settings: TargetSettings): string | undefined {
   return host && `ssh ${sshOptions(settings).join(' ')} ${host} -s sftp`;
 }
 
-/** restic 0.14 cannot add options to its ssh command, so this replaces the whole command. */
-export function sshOption(settings: TargetSettings): string[] {
+/**
+ * Returns restic's option for an SFTP target, or none for other targets. It replaces the whole ssh command, because
+ * restic 0.14 cannot add options to it.
+ */
+export function sftpCommandOption(settings: TargetSettings): string[] {
   const command = sshCommand(settings);
   return command === undefined ? [] : ['--option', `sftp.command=${command}`];
 }
 
-/** Reads the files of a target. Rejects with `N3X_REFUSED`, and never quotes a file. `host` is this host's name. */
+/**
+ * Reads the files of a target, and returns how restic reaches it. Rejects with `N3X_REFUSED`, and never quotes a file's
+ * content. `host` is this host's name.
+ */
 export async function accessTo(settings: TargetSettings, host: string): Promise<Access> {
   const { repository, keyFile, credentialsFile, caFile } = settings;
   const files = {
@@ -91,7 +100,7 @@ export async function accessTo(settings: TargetSettings, host: string): Promise<
   };
   for (const [what, path] of Object.entries(files)) if (path !== undefined) await checkFile(what, path, host);
   const variables = credentialsFile === undefined ? {} : await readVariables(credentialsFile, host);
-  // Without them, restic would ask a cloud's metadata service for the rights of the machine.
+  // Without these keys, restic would ask a cloud's metadata service for the machine's credentials.
   if (repository.startsWith('s3:') && !(variables['AWS_ACCESS_KEY_ID'] && variables['AWS_SECRET_ACCESS_KEY'])) {
     throw new N3xError('N3X_REFUSED', 'S3 needs a --credentials-file with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY');
   }
@@ -101,7 +110,7 @@ export async function accessTo(settings: TargetSettings, host: string): Promise<
   const inherited = Object.entries(childEnvironment()).filter(([name]) => !/^(?:RESTIC|AWS|MINIO)_/.test(name));
   const secrets = Object.entries(variables).flatMap(([name, value]) => (VARIABLES[name] === true && value) || []);
   return {
-    options: [...sshOption(settings), ...(caFile === undefined ? [] : ['--cacert', caFile])],
+    options: [...sftpCommandOption(settings), ...(caFile === undefined ? [] : ['--cacert', caFile])],
     env: {
       ...Object.fromEntries(inherited),
       ...variables,

@@ -29,8 +29,9 @@ const LIST_BYTES_MAX = 512 * MIB;
 /** restic may get this many bytes ahead of the writes. */
 const AHEAD_BYTES = 16 * MIB;
 /**
- * Runs a program with a larger buffer in its output socket, which Node cannot set. With the usual 128 KiB, restic and n3xd
- * take turns instead of working together. The options are `SO_SNDBUFFORCE` and `SO_SNDBUF` of socket(7).
+ * A command prefix that enlarges the buffer of a program's output socket, which Node cannot do. With the usual 128 KiB,
+ * restic and n3xd take turns instead of working in parallel. The numbers 32 and 7 are `SO_SNDBUFFORCE` and `SO_SNDBUF`
+ * of socket(7).
  */
 const WITH_BUFFER = [
   '/bin/sh',
@@ -39,7 +40,7 @@ const WITH_BUFFER = [
   `setsockopt(STDOUT, 1, $_, ${AHEAD_BYTES}) and last for 32, 7; exec @ARGV; exit 127`,
 ];
 
-/** A byte of a backup: the position of its volume, and its offset there. */
+/** The address of a byte in a backup: the position of its volume, and the offset in that volume. */
 export interface Place {
   readonly position: number;
   readonly offset: number;
@@ -53,7 +54,10 @@ export interface Listed {
 
 const nameOf = (id: string): string => `backup ${shortId(id)}`;
 
-/** Gives `read` a folder as a tar stream. When restic has given up, it rejects with restic's reason, which is the better one. */
+/**
+ * Runs `restic dump` on a folder, and passes the tar stream to `read`. If both fail, this rejects with restic's error,
+ * which explains more.
+ */
 async function dump<T>(
   restic: Restic,
   id: string,
@@ -82,7 +86,10 @@ async function dump<T>(
   }
 }
 
-/** Rejects with a `ResticError` for a backup in format 1. */
+/**
+ * Loads the facts and the list of pieces of a backup in format 2. Rejects with a `ResticError` for a backup in format
+ * 1.
+ */
 export function loadList(restic: Restic, id: string, isImpatient: boolean): Promise<Listed> {
   return dump(restic, id, { path: `/${LIST_FOLDER}`, isImpatient }, async (stream) => {
     const files = filesIn(stream, nameOf(id), (name) => (name.endsWith(FACTS_FILE) ? MIB : LIST_BYTES_MAX));
@@ -101,7 +108,7 @@ export function isPieceOf(list: PieceList, window: number, data: Buffer): boolea
   return data.length === length && crc32(data) === crc;
 }
 
-/** One reading of a backup in format 2. */
+/** The context for reading one backup in format 2. */
 interface Reading {
   readonly what: string;
   readonly manifest: Manifest;
@@ -109,7 +116,10 @@ interface Reading {
   readonly sink: Sink;
 }
 
-/** Reads the pieces of these folders. Only the list shows a missing one: restic ends a dump silently at a damaged folder. */
+/**
+ * Reads the pieces of these folders into the sink, and checks each against the list. Only the list reveals a missing
+ * piece, because restic ends a dump silently at a damaged folder.
+ */
 async function readPieces(
   files: ReturnType<typeof filesIn>,
   folders: readonly number[],
@@ -129,7 +139,10 @@ async function readPieces(
   }
 }
 
-/** The folders from the one with `from` on, by the fewest paths that have them and no earlier ones. */
+/**
+ * Returns the fewest paths to dump that cover the folder with `from` and all later folders, but no earlier one. Each
+ * path maps to its folders.
+ */
 function pathsFrom(list: PieceList, from: Place): Map<string, number[]> {
   const first = folderAt(windowAt(from.position, from.offset));
   const all = list.folders();
@@ -172,13 +185,14 @@ function readAll(restic: Restic, id: string, sink: Sink, listed: Promise<Listed>
 }
 
 /**
- * Gives `sink` the pieces of a backup in their order, each after its check. With `from`, it leaves out those that end before
- * that byte, and in format 2 it fetches at most a GiB of them. Rejects with `N3X_CORRUPT` if the repository opens, but the
- * backup cannot be read.
+ * Checks the pieces of a backup, and gives them to `sink` in order. With `from`, it skips the pieces that end before
+ * that byte, and in format 2 it downloads at most a GiB of those. Rejects with `N3X_CORRUPT` if the repository opens,
+ * but the backup cannot be read.
  */
 export async function readBackup(restic: Restic, id: string, sink: Sink, from?: Place): Promise<void> {
   const over = new AbortController();
-  // The format is not known yet. But each run of restic takes a while to start, so the two start together.
+  // The format is not known yet, and only format 2 has a list. Load it in parallel anyway, because each run of restic
+  // takes a while to start.
   const listed = loadList(restic.until(over.signal), id, false);
   const settled = Promise.allSettled([listed]);
   try {
@@ -191,7 +205,8 @@ export async function readBackup(restic: Restic, id: string, sink: Sink, from?: 
   } catch (error) {
     const isCut = error instanceof N3xError && !(error instanceof ResticError) && error.code === 'N3X_CORRUPT';
     if (!isCut && (!(error instanceof ResticError) || error.problem !== 'other')) throw error;
-    // A refused login or certificate is no damage. Nor is an outage, at which restic before 0.19 may end its dump in silence.
+    // Check that the repository still opens, because a refused login or certificate is not damage. Nor is an outage, in
+    // which restic before 0.19 may end its dump silently.
     await restic.open();
     if (!(error instanceof ResticError)) throw error;
     throw new N3xError('N3X_CORRUPT', `${nameOf(id)} cannot be read from ${restic.target.name}: ${error.said}`);

@@ -1,4 +1,7 @@
-/** Finds the windows that a backup must read. */
+/**
+ * Finds the windows (4 MiB ranges of a volume) that a backup must read. Besides changed windows, a backup rereads one
+ * slice, a thirtieth of the data, for each day since the previous backup. `piece-list.ts` explains stamps.
+ */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { common, endOf, firstAfter, span } from '../drivers/storage/copy/ranges.ts';
 import type { ByteRange } from '../drivers/storage/pools/pool-driver.ts';
@@ -6,21 +9,21 @@ import { FOLDER_PIECES, folderAt, PIECE_BYTES, type PieceList, startOf, windowAt
 import { type Image, mayHoldData } from './pieces.ts';
 
 const FOLDER_BYTES = FOLDER_PIECES * PIECE_BYTES;
-/** All data is read again within this many days, whatever the pool says about changes. */
+/** Number of slices. All data is read again within this many days, whatever the pool says about changes. */
 const SLICES = 30;
 const DAY_MS = 86_400_000;
-/** The search lets n3xd do other work after this many ms. */
+/** The search yields to the event loop after this many ms. */
 const TURN_MS = 5;
 
 /** The part of a window that must be read. The rest is zeros. */
 export interface Due {
   readonly start: number;
   readonly end: number;
-  /** Set if it is read only because its slice is due. */
+  /** Whether the window is read only because its slice is due. */
   readonly isCheck: boolean;
 }
 
-/** What is to be read, by window. It takes 3 MiB for each TiB. */
+/** The parts that must be read, by window. This takes 3 MiB of memory per TiB of data. */
 export class DueWindows {
   readonly #folders = new Map<number, Uint32Array>();
 
@@ -37,16 +40,16 @@ export class DueWindows {
     return end === 0 ? undefined : { start: numbers?.[at] ?? 0, end, isCheck: numbers?.[at + 2] === 1 };
   }
 
-  /** In the order in which they were added. */
+  /** The folders with due windows, in the order in which they were added. */
   folders(): number[] {
     return [...this.#folders.keys()];
   }
 }
 
 /**
- * The slices that a backup at `toMs` reads again after one at `fromMs`: one for each day between them. Slice n has each
- * GiB whose number leaves that remainder. The days change half a day from the time of the last full read, so that nightly
- * backups get one slice each.
+ * Returns the slices that a backup at `toMs` rereads after a backup at `fromMs`: one for each day between them. Slice n
+ * has every GiB whose number modulo {@link SLICES} is n. Day boundaries lie half a day away from the time of the last
+ * full read (`readAtMs`), so that nightly backups get one slice each.
  */
 export function dueSlices(readAtMs: number, fromMs: number, toMs: number): Set<number> {
   const day = (atMs: number): number => Math.round((atMs - readAtMs) / DAY_MS);
@@ -54,11 +57,11 @@ export function dueSlices(readAtMs: number, fromMs: number, toMs: number): Set<n
   return new Set(Array.from({ length: days }, (_, back) => (((day(toMs) - back) % SLICES) + SLICES) % SLICES));
 }
 
-/** What the list of the parent snapshot is worth for one image. */
+/** Says which entries in the parent snapshot's list of pieces can be trusted for one image. */
 export interface Known {
   /** The stamp of this backup. Windows that have it were read from this image by an earlier attempt. */
   readonly stamp: number;
-  /** Windows up to this stamp are as in the snapshot that the image's `changes` refer to. */
+  /** Windows with a stamp up to this one match the snapshot that the image's `changes` refer to. */
   readonly baseStamp: number;
   readonly slices: ReadonlySet<number>;
   /** Whether the image's `data` is exact outside of its `changes` too. */
@@ -69,14 +72,14 @@ function touches(ranges: readonly ByteRange[], offset: number, end: number): boo
   return (ranges[firstAfter(ranges, offset)]?.offset ?? end) < end;
 }
 
-/** The ranges to read in one window. Undefined if its entry is right as it is. */
+/** Returns the ranges to read in one window, or undefined if the window's entry in `list` is still correct. */
 function rangesOf(image: Image, list: PieceList, known: Known, window: number, isInSlice: boolean) {
   const { offset } = startOf(window);
   const end = Math.min(image.bytes, offset + PIECE_BYTES);
   const { stamp, length } = list.get(window);
   if (stamp === known.stamp) return undefined;
   if (image.changes === undefined) return { ranges: common(span(offset, end), image.data), isCheck: false };
-  // A failed backup has read it from another snapshot, so the changes say nothing about it.
+  // A failed backup has read this window from another snapshot, so `changes` says nothing about it.
   if (stamp > known.baseStamp) return { ranges: span(offset, end), isCheck: false };
   const isChanged = touches(image.changes, offset, end);
   if (isInSlice && stamp > 0) return { ranges: span(offset, end), isCheck: !isChanged };

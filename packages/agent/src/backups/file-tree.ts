@@ -1,10 +1,10 @@
-/** The files that one run of `restic backup` sees. They exist only as a description. */
+/** Describes the virtual tree of files that one run of `restic backup` sees. The files do not exist on disk. */
 import { N3xError } from '@n3x/core/base/errors';
 
 /** One file. restic takes it from the parent snapshot if that has it with the same size and time. */
 export interface TreeFile {
   readonly name: string;
-  /** Its content may turn out to be shorter. restic stores what it has read. */
+  /** Size of the file. The content may turn out to be shorter, and restic stores what it has read. */
   readonly bytes: number;
   readonly timeMs: number;
   /**
@@ -20,7 +20,7 @@ export interface TreeFolder {
   entries(): readonly (TreeFile | TreeFolder)[];
 }
 
-/** The files of one snapshot. The last one can be read, and describes the others. */
+/** The files of one snapshot. `lastFile` always has `read`, and describes the other files. */
 export interface FileTree {
   readonly root: TreeFolder;
   /** The numbers of the files with and without `read`. */
@@ -29,7 +29,7 @@ export interface FileTree {
   readonly lastFile: TreeFile;
 }
 
-/** restic has not taken from the parent snapshot exactly the files that it should have. */
+/** Thrown when restic did not reuse exactly the expected files from the parent snapshot. */
 export class ParentLost extends N3xError {
   constructor(target: string) {
     super('N3X_CORRUPT', `backup target ${target} is losing data: run \`n3xctl backup verify --target ${target}\``);

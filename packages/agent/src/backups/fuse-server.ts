@@ -1,8 +1,8 @@
 /**
- * Answers the kernel's requests for a read-only file tree. Sources: fuse(4) and `linux/fuse.h`, protocol 7.28.
+ * A FUSE server that presents a read-only file tree to restic. Sources: fuse(4) and `linux/fuse.h`, protocol 7.28.
  *
- * restic leaves out a file that it cannot read, and still makes its snapshot. But it cannot finish without the last file.
- * So that one is never answered, not even with an error, unless all others are in memory or delivered.
+ * restic skips a file that it cannot read, and still makes its snapshot. But it cannot finish without the last file. So
+ * a read of the last file gets no reply, not even an error, unless all other files are in memory or delivered.
  */
 import { constants } from 'node:os';
 import type { FileTree, TreeFile, TreeFolder } from './file-tree.ts';
@@ -53,13 +53,13 @@ interface OpenFile {
   readonly loaded: Promise<{ readonly buffer: Buffer; readonly content: Buffer } | undefined>;
 }
 
-/** What a server tells its owner. */
+/** The callbacks from a server to its owner. */
 export interface FuseLink {
   /** Writes one reply to the device. */
   send(parts: readonly Buffer[]): void;
-  /** The tree cannot be delivered. The reader must be ended. */
+  /** Reports that the tree cannot be delivered. The owner must end the reading process. */
   fail(error: unknown): void;
-  /** The error for a reader that opens other files than the new ones. */
+  /** Creates the error for a reader that does not open exactly the new files. */
   mismatch(): Error;
 }
 
@@ -109,11 +109,11 @@ function initReply(request: Buffer): Buffer {
 export class FuseServer {
   readonly #tree: FileTree;
   readonly #link: FuseLink;
-  /** By their numbers. The first has only the root. */
+  /** The folders, by number. Folder 0 is artificial, and contains only the root. */
   readonly #folders: TreeFolder[];
   /** The numbers of folders by their ids. */
   readonly #numbers = new Map<number, number>();
-  /** By the numbers of their folders, in the order of their last use. */
+  /** An LRU cache of listings, by folder number. */
   readonly #listings = new Map<number, Listing>();
   readonly #open = new Map<number, OpenFile>();
   readonly #spare: Buffer[] = [];
@@ -121,7 +121,7 @@ export class FuseServer {
   /** Whether all loads so far have gone well. */
   #loads = Promise.resolve(true);
   #rest: Buffer = EMPTY;
-  /** Whether it waits for the content of a file. */
+  /** Whether the server is waiting for the content of a file. */
   isLoading = false;
 
   constructor(tree: FileTree, link: FuseLink) {
@@ -142,7 +142,7 @@ export class FuseServer {
     this.#rest = rest;
   }
 
-  /** A number is an errno. */
+  /** Sends the reply to a request. A numeric `reply` is an errno. */
   #reply(request: Buffer, reply: Buffer | number): void {
     const body = typeof reply === 'number' ? EMPTY : reply;
     const header = Buffer.allocUnsafe(16);
@@ -152,7 +152,7 @@ export class FuseServer {
     this.#link.send([header, body]);
   }
 
-  /** Undefined if the request has no reply, or gets it later. */
+  /** Handles one request and returns its reply. Returns undefined if the request has no reply, or gets it later. */
   #answer(request: Buffer): Buffer | number | undefined {
     const id = readNumber(request, 16);
     const body = request.subarray(HEADER_BYTES);
@@ -228,7 +228,10 @@ export class FuseServer {
     return reply;
   }
 
-  /** As many `fuse_direntplus` as fit into `bytes`. They spare the kernel a request for each file. */
+  /**
+   * Lists a folder, with as many `fuse_direntplus` entries as fit into `bytes`. They spare the kernel a request for
+   * each file.
+   */
   #list(folderId: number, from: number, bytes: number): Buffer | number {
     const number = this.#numberOf(folderId);
     if (number === undefined) return ENOENT;
@@ -250,7 +253,10 @@ export class FuseServer {
     }
   }
 
-  /** restic opens a file while it still reads the ones before, so loading it now is reading ahead. */
+  /**
+   * Opens a file and queues the load of its content. restic opens a file while it still reads the earlier ones, so this
+   * acts as read-ahead.
+   */
   #openFile(id: number): Buffer | number {
     const file = this.#node(id);
     if (file === undefined || !('bytes' in file)) return ENOENT;
@@ -265,7 +271,10 @@ export class FuseServer {
     return reply;
   }
 
-  /** `count` is the number of files that were opened up to this one. */
+  /**
+   * Loads a file's content, or reports a failure and returns undefined. `count` is the number of files opened so far,
+   * including this one.
+   */
   async #load(file: TreeFile, count: number): OpenFile['loaded'] {
     const { lastFile, newFiles } = this.#tree;
     this.isLoading = true;

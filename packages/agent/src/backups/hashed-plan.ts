@@ -41,7 +41,7 @@ async function readPiece({ pooled }: Image, offset: number, into: Buffer): Promi
   return into;
 }
 
-/** Plans a backup. */
+/** Plans a backup in format 1. */
 export async function planHashed(source: Source): Promise<Plan> {
   const { manifest, snapshot, parent } = source;
   const { cluster, atMs } = manifest;
@@ -55,7 +55,7 @@ export async function planHashed(source: Source): Promise<Plan> {
   const index: Index = { manifest: await sha256(first), pieces: {} };
   if (snapshot !== undefined) index.source = { cluster, snapshot, readAtMs };
   const known = earlier?.pieces ?? {};
-  /** The pieces of the last run. */
+  /** The pieces that the latest run of restic has stored, with their lengths. */
   const stored = new Map(Object.entries(known));
   const readBytes = images
     .flatMap((image, position) => [...windowsOf(image, position, known)])

@@ -1,12 +1,18 @@
 /** Writes the pieces of a saved VM into its volumes. */
 import { type FileHandle, open } from '../base/disk.ts';
 import type { Sink } from './archive.ts';
-import { filled } from './pieces.ts';
+import { nonZeroRanges } from './pieces.ts';
 
-/** A sync begins after this many bytes, while the writes go on. At most twice as much is not durable, so other syncs stay short. */
+/**
+ * A sync begins after this many bytes, while the writes continue. At most twice as much is ever unsynced, which keeps
+ * other syncs short.
+ */
 const SYNC_BYTES = 64 * 1_048_576;
 
-/** An image is durable up to `offset`, or wholly. `bytes` counts all pieces up to there. */
+/**
+ * Reports that the image at `position` is durable up to `offset`, or entirely. `bytes` is the size of all pieces up to
+ * that point.
+ */
 export interface Synced {
   readonly position: number;
   readonly offset: number | 'all';
@@ -15,9 +21,9 @@ export interface Synced {
 
 /**
  * Runs `read` with a function that writes pieces into empty images. Zeros stay holes, and the pieces of a volume
- * without a path are dropped. Durable when it resolves.
+ * without a path are dropped. The images are durable when this resolves.
  */
-export async function intoImages(
+export async function writeIntoImages(
   paths: readonly (string | undefined)[],
   read: (piece: Sink['piece']) => Promise<void>,
   onSynced?: (synced: Synced) => Promise<void>,
@@ -42,7 +48,7 @@ export async function intoImages(
       bytes += data.length;
       const file = files[position];
       if (file === undefined) return;
-      for (const { offset, length } of filled(data, 1)) {
+      for (const { offset, length } of nonZeroRanges(data, 1)) {
         for (let done = 0; done < length; ) {
           done += (await file.write(data, offset + done, length - done, start + offset + done)).bytesWritten;
         }

@@ -26,7 +26,7 @@ export type Lock = z.infer<typeof lockSchema>;
 export interface LockReader {
   readonly repository: string;
   ids(): Promise<string[]>;
-  /** Undefined when it is gone, or cannot be read. */
+  /** Reads a lock. Returns undefined when it is gone, or cannot be read. */
   read(id: string): Promise<Lock | undefined>;
 }
 
@@ -39,12 +39,12 @@ export interface Locks {
 }
 
 interface Sighting {
-  /** By the monotonic clock. */
+  /** When this host first saw the lock, by the monotonic clock. */
   readonly sinceMs: number;
   lock?: Lock | undefined;
 }
 
-function isOf(run: OwnRun, lock: Lock | undefined): boolean {
+function isLockOfRun(run: OwnRun, lock: Lock | undefined): boolean {
   if (lock?.hostname !== run.hostname || lock.pid !== run.pid || lock.exclusive !== run.isExclusive) return false;
   return run.fromMs <= Date.parse(lock.time) && Date.parse(lock.time) <= run.untilMs;
 }
@@ -56,15 +56,16 @@ export class LockWatch {
   /** By repository and id. */
   readonly #seen = new Map<string, Map<string, Sighting>>();
 
-  /** A lock is dead when this host has seen it for `staleMs`. */
+  /** A lock counts as dead once this host has seen it for `staleMs`. */
   constructor(runs: OwnRuns, staleMs: number) {
     this.#runs = runs;
     this.#staleMs = staleMs;
   }
 
-  /** Lists the locks, and judges them. Rejects when the repository cannot be listed. */
+  /** Lists the locks, and separates the dead ones from the others. Rejects when the repository cannot be listed. */
   async inspect({ repository, ids, read }: LockReader): Promise<Locks> {
-    // Both come before the list, so that the list shows what these runs have left, and what has lasted until now.
+    // Take the ended runs and the time before listing. A listed lock has then outlived those runs, and still existed at
+    // `askedMs`.
     const ended = await this.#runs.dead(repository);
     const askedMs = performance.now();
     const listed = await ids();
@@ -76,9 +77,9 @@ export class LockWatch {
     const unread = () => [...seen].filter(([, { lock }]) => lock === undefined);
     for (const [id, sighting] of unread().slice(0, READS_MAX)) sighting.lock = await read(id);
 
-    const locksOf = (run: OwnRun) => [...seen].flatMap(([id, { lock }]) => (isOf(run, lock) ? id : []));
+    const locksOf = (run: OwnRun) => [...seen].flatMap(([id, { lock }]) => (isLockOfRun(run, lock) ? id : []));
     if (unread().length === 0) await this.#runs.drop(ended.filter((run) => locksOf(run).length === 0));
-    // When two locks fit one run, one of them may be of another machine.
+    // When two locks match one run, either may belong to another machine, so neither counts as this host's.
     const own = ended.map(locksOf).filter(({ length }) => length === 1);
     const old = [...seen].flatMap(([id, { sinceMs }]) => (askedMs - sinceMs >= this.#staleMs ? id : []));
     const dead = new Set([...own.flat(), ...old]);

@@ -1,6 +1,7 @@
 /**
- * The runs of restic on this host whose lock may be in a repository. A lock has only a host name, a pid and a time, and
- * other machines may have the same name. So n3xd writes down what it starts, in a file that outlives a reboot.
+ * Records the restic processes (runs) of this host that may have left a lock in a repository. A lock has only a host
+ * name, a pid and a time, and other machines may have the same name. So n3xd records each run that it starts, in a file
+ * that survives a reboot.
  */
 
 import { hostname } from 'node:os';
@@ -11,9 +12,9 @@ import { mkdir } from '../base/disk.ts';
 import { readJsonFile } from '../base/files.ts';
 import { readBootId, readProcess } from '../base/process-identity.ts';
 
-/** Maximum number of runs that are kept. The lock of a forgotten run counts as another's. */
+/** Maximum number of runs that are kept. The lock of a forgotten run is treated like another machine's. */
 const RUNS_MAX = 256;
-/** The file covers a running restic this many ms ahead. */
+/** While restic runs, its recorded `untilMs` is set this many ms into the future. */
 const AHEAD_MS = 60_000;
 
 const runSchema = z.object({
@@ -30,12 +31,12 @@ const runSchema = z.object({
 
 export type OwnRun = z.infer<typeof runSchema>;
 
-/** The runs of one host. No method rejects: without the file, an own lock only takes longer to go. */
+/** The runs of one host. No method rejects: without the file, a lock of this host only takes longer to be removed. */
 export class OwnRuns {
   readonly #path: string;
   readonly #warn: (error: unknown) => void;
   #runs: OwnRun[] = [];
-  /** The end of the latest change. Undefined until the file is needed. */
+  /** Resolves when the latest change is written. Undefined until the file is first needed. */
   #changed: Promise<void> | undefined;
 
   constructor(path: string, warn: (error: unknown) => void) {
@@ -55,7 +56,7 @@ export class OwnRuns {
     return run;
   }
 
-  /** Call this at least every 20 s while it runs. */
+  /** Moves the run's `untilMs` forward. Call this at least every 20 s while the process runs. */
   async extend(run: OwnRun): Promise<void> {
     if (Math.abs(Date.now() + AHEAD_MS - run.untilMs) < AHEAD_MS / 2) return;
     await this.#change(() => {
@@ -63,14 +64,14 @@ export class OwnRuns {
     });
   }
 
-  /** It has ended, and may have left its lock. */
+  /** Records that the run has ended. It may have left its lock. */
   close(run: OwnRun): Promise<void> {
     return this.#change(() => {
       run.untilMs = Date.now() + 1;
     });
   }
 
-  /** These runs have no lock in their repository. */
+  /** Forgets runs that have no lock in their repository. */
   async drop(runs: readonly OwnRun[]): Promise<void> {
     if (runs.length === 0) return;
     await this.#change(() => {

@@ -1,6 +1,7 @@
 /**
- * The pieces of a backup in format 2, which `@n3x/core/api/vm-archive` describes. Each window of 4 MiB has at most one
- * piece. It begins with the window, and ends with the last block that is not zeros.
+ * The list of pieces of a backup in format 2, which `@n3x/core/api/vm-archive` describes. A volume is divided into
+ * windows of 4 MiB. A piece is the file with a window's data, from its start to its last non-zero block, so a window of
+ * zeros has none. A window's stamp is a version number that rises when the window is read again.
  */
 import { z } from 'zod';
 
@@ -8,7 +9,7 @@ import { z } from 'zod';
 export const PIECE_BYTES = 4 * 1_048_576;
 /** Windows in a folder, which is a GiB. restic stores the entries of a folder again when one of them changes. */
 export const FOLDER_PIECES = 256;
-/** Folders in a group. A run of restic reads only one path, so a restore needs groups to go on in few runs. */
+/** Folders in a group. A run of restic reads only one path, so groups let a restore resume in few runs. */
 const GROUP_FOLDERS = 32;
 /** Windows of the largest volume. */
 const VOLUME_PIECES = 2 ** 24;
@@ -22,15 +23,15 @@ export const LIST_FILE = 'pieces';
 
 const snapshotSchema = z.object({ cluster: z.string(), snapshot: z.string() });
 
-/** `whole/facts.json`: what the next backup may take over. */
+/** `whole/facts.json`: tells the next backup what it may reuse. */
 export const factsSchema = z.object({
   /** The bytes of each image. */
   volumes: z.array(z.int()),
   /** The highest stamp. */
   stamp: z.int().min(1),
-  /** Of a step: the snapshot from which the windows with that stamp were read. */
+  /** Only in a step (a partial backup): the snapshot from which the windows with the highest stamp were read. */
   source: snapshotSchema.optional(),
-  /** The windows up to this stamp are as in this snapshot. `readAtMs` is the moment of the last full read. */
+  /** Windows with a stamp up to `base.stamp` match this snapshot. `readAtMs` is the time of the last full read. */
   base: snapshotSchema.extend({ stamp: z.int(), atMs: z.number(), readAtMs: z.number() }).optional(),
 });
 /** `whole/facts.json`. */
@@ -40,7 +41,10 @@ export type Facts = z.infer<typeof factsSchema>;
 export interface Entry {
   /** 0 if it has no piece. */
   readonly length: number;
-  /** Rises when the window is read again, and is the time of its file. 0 if it has never had data. */
+  /**
+   * Rises when the window is read again, and determines the modification time of its file. 0 if the window has never
+   * had data.
+   */
   readonly stamp: number;
   /** The CRC-32 of the piece. */
   readonly crc: number;
@@ -48,7 +52,10 @@ export interface Entry {
 
 const UNUSED: Entry = { length: 0, stamp: 0, crc: 0 };
 
-/** The number of a window. Those of all volumes sort like their paths. */
+/**
+ * Returns the number of the window at an offset of a volume. Across all volumes, these numbers sort like the pieces'
+ * paths.
+ */
 export function windowAt(position: number, offset: number): number {
   return position * VOLUME_PIECES + Math.floor(offset / PIECE_BYTES);
 }
@@ -58,7 +65,7 @@ export function startOf(window: number): { position: number; offset: number } {
   return { position: Math.floor(window / VOLUME_PIECES), offset: (window % VOLUME_PIECES) * PIECE_BYTES };
 }
 
-/** The first window in the folder of this one. It stands for the folder. */
+/** Returns the first window of the folder that contains `window`. That number identifies the folder. */
 export function folderAt(window: number): number {
   return window - (window % FOLDER_PIECES);
 }
@@ -87,7 +94,7 @@ export function piecePath(window: number): string {
 export class PieceList {
   readonly #records = new Map<number, Buffer>();
 
-  /** Undefined if the bytes are no list. The list keeps them. */
+  /** Parses a list, or returns undefined if the bytes are invalid. The list uses `bytes` without copying them. */
   static decode(bytes: Buffer): PieceList | undefined {
     if (bytes.length % RECORD_BYTES !== 0) return undefined;
     const list = new PieceList();

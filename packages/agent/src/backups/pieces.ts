@@ -1,4 +1,7 @@
-/** Images, and their pieces in format 1. These are named by their content, and leave out the zeros. */
+/**
+ * Splits the images of volumes into the pieces of backup format 1. A piece is a file with one range of data, named by
+ * its offset and SHA-256. Long runs of zeros are left out.
+ */
 import { subtle } from 'node:crypto';
 import { z } from 'zod';
 import { ImageFile } from '../drivers/storage/copy/image-file.ts';
@@ -6,9 +9,9 @@ import { common, endOf, span, union, without } from '../drivers/storage/copy/ran
 import type { ByteRange } from '../drivers/storage/pools/pool-driver.ts';
 import type { PooledImage } from '../drivers/storage/pools/snapshot-images.ts';
 
-/** Images are read in windows of this many bytes. No piece crosses the edge of one. */
+/** Images are read in windows of this many bytes. No piece crosses the boundary of a window. */
 export const WINDOW = 16 * 1_048_576;
-/** The time of a piece's file, or the earliest one. */
+/** The modification time of a piece's file. Format 2 adds the piece's stamp to it. */
 export const PIECE_TIME_MS = 1e12;
 /** Zeros are found in blocks of this many bytes. */
 const BLOCK = 4096;
@@ -21,7 +24,10 @@ const NAME = /^volumes\/(\d{2})\/(\d{14})-([0-9a-f]{64})$/;
 export const indexSchema = z.object({
   /** The SHA-256 of `vm.json`. */
   manifest: z.string(),
-  /** The length of each piece by its name, in the order of the names. Readers compare its text, which has no spaces. */
+  /**
+   * The length of each piece by its name, sorted by name. Readers compare the JSON text of this list, so it must have
+   * no spaces.
+   */
   pieces: z.record(z.string().regex(NAME), z.int().min(1).max(WINDOW)),
   /** The snapshot that was read, and when all its data was last read. */
   source: z.object({ cluster: z.string(), snapshot: z.string(), readAtMs: z.number() }).optional(),
@@ -36,7 +42,7 @@ export interface Piece {
   readonly data?: Buffer;
 }
 
-/** An image that nobody writes to. */
+/** The image of a volume to back up. Nobody writes to it. */
 export interface Image {
   readonly pooled: PooledImage;
   readonly bytes: number;
@@ -51,7 +57,7 @@ export async function sha256(data: Uint8Array): Promise<string> {
   return Buffer.from(await subtle.digest('SHA-256', new Uint8Array(data))).toString('hex');
 }
 
-/** What the name of a piece says. Undefined for other names. */
+/** Parses a piece's name into its volume position, offset and hash. Returns undefined for other names. */
 export function placeOf(name: string): { position: number; offset: number; hash: string } | undefined {
   const [, position, offset, hash] = NAME.exec(name) ?? [];
   return hash === undefined ? undefined : { position: Number(position), offset: Number(offset), hash };
@@ -63,7 +69,7 @@ export function folderOf(position: number): string {
 }
 
 /** The parts of `data` that are not zeros. Parts that are less than `gap` bytes apart are joined. */
-export function filled(data: Buffer, gap: number): ByteRange[] {
+export function nonZeroRanges(data: Buffer, gap: number): ByteRange[] {
   const found: { offset: number; length: number }[] = [];
   for (let offset = 0; offset < data.length; offset += BLOCK) {
     const end = Math.min(offset + BLOCK, data.length);
@@ -85,7 +91,10 @@ export function withoutZeroEnd(data: Buffer): Buffer {
   return data.subarray(0, 0);
 }
 
-/** The ranges in a window that may hold data. `earlier` has its pieces in the backup that the changes refer to. */
+/**
+ * Returns the ranges in a window that may hold data. `earlier` has the window's pieces in the backup that
+ * `image.changes` refers to.
+ */
 export function mayHoldData(image: Image, window: readonly ByteRange[], earlier: readonly ByteRange[]): ByteRange[] {
   const changed = image.changes === undefined ? window : common(window, image.changes);
   return union(common(changed, image.data), without(common(window, earlier), changed));
@@ -107,8 +116,8 @@ export function* windowsOf(image: Image, position: number, earlier: Index['piece
 }
 
 /**
- * The pieces of the volume at `position`, by rising offset. Holes are not read. Windows without changes are not read
- * either: their pieces come from `earlier`. `count` is told of all bytes that were read.
+ * Yields the pieces of the volume at `position`, by rising offset. Holes are not read. Windows without changes are not
+ * read either: their pieces come from `earlier`. `count` is called with the size of each read.
  */
 export async function* piecesOf(
   image: Image,
@@ -125,7 +134,7 @@ export async function* piecesOf(
       await file.read([range], window.subarray(range.offset - start, endOf(range) - start));
       count(range.length);
     }
-    for (const { offset, length } of filled(window, GAP)) {
+    for (const { offset, length } of nonZeroRanges(window, GAP)) {
       const piece = window.subarray(offset, offset + length);
       const name = `${folderOf(position)}/${String(start + offset).padStart(14, '0')}-${await sha256(piece)}`;
       yield { name, length, data: piece };

@@ -1,4 +1,4 @@
-/** What the writers of both formats have in common. */
+/** The types that the backup writers of both formats share. A plan splits a backup into one or more runs of restic. */
 import type { Manifest } from '@n3x/core/model/backup/backup-job';
 import type { FileTree } from './file-tree.ts';
 import type { Image } from './pieces.ts';
@@ -12,21 +12,21 @@ export interface Source {
   readonly snapshot?: string | undefined;
   /** An earlier backup, and the id of the snapshot that it was made from. */
   readonly parent?: { readonly id: string; readonly base: string } | undefined;
-  /** The images. With `sinceBase`, they may have their changes since that snapshot. */
+  /** Returns the images. With `sinceBase`, they may include their changes since the snapshot `parent.base`. */
   images(sinceBase: boolean): Promise<readonly Image[]>;
-  /** Is told of bytes that were read, and throws when the job has ended. */
+  /** Reports bytes that were read. Throws when the job has ended. */
   count(bytes: number): void;
 }
 
-/** The size of one run. It takes at least one piece. */
+/** Limits the size of one run. A run always takes at least one piece. */
 export interface RunLimits {
   /** Maximum bytes that may be new to the repository. */
   readonly newBytes: number;
-  /** For a tree that is staged: maximum bytes of all pieces that are read. */
+  /** If the files are staged on disk: maximum bytes of all pieces that are read. */
   readonly stagedBytes?: number | undefined;
 }
 
-/** One snapshot on the way to a backup, or the backup itself. */
+/** One run of restic. It stores a step (a partial snapshot) or, with `isWhole`, the complete backup. */
 export interface Run {
   readonly tree: FileTree;
   readonly isWhole: boolean;
@@ -39,6 +39,6 @@ export interface Plan extends AsyncDisposable {
   readonly readBytes: number;
   /** The bytes that no run has taken yet, and that may be new to the repository. */
   readonly leftBytes: number;
-  /** Call this only after the previous run has gone well. */
+  /** Plans the next run. Call this only after the previous run has succeeded. */
   next(limits: RunLimits): Promise<Run>;
 }

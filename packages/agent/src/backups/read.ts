@@ -10,7 +10,7 @@ import type { RawImage } from '../drivers/storage/mirrors/held-device.ts';
 import type { Filling } from '../drivers/storage/volumes/volume-store.ts';
 import { readArchive, type Sink } from './archive.ts';
 import { type Place, readBackup } from './download.ts';
-import { intoImages } from './image-writer.ts';
+import { writeIntoImages } from './image-writer.ts';
 import { checkRepository, checkSlice } from './repository.ts';
 import type { Restic } from './restic.ts';
 import type { Work } from './work.ts';
@@ -107,7 +107,7 @@ async function fillVolumes(
       };
       return read({ begin, piece }, from);
     };
-    return intoImages(paths, readInto, async ({ position, offset, bytes }) => {
+    return writeIntoImages(paths, readInto, async ({ position, offset, bytes }) => {
       const image = images[position];
       await image?.note?.({ offset: offset === 'all' ? image.bytes : offset, bytes: resumedBytes + bytes });
     });

@@ -1,6 +1,6 @@
 /**
- * Reaches single files of a repository without restic, which cannot remove one lock or keep room free. Other programs
- * touch directories, so that a dead mount blocks no thread of n3xd.
+ * Accesses single files of a repository without restic, which can neither remove one lock nor reserve space. Child
+ * processes do all access to directories, so that a dead mount blocks no thread of n3xd.
  */
 import { join } from 'node:path';
 import querystring from 'node:querystring';
@@ -10,18 +10,22 @@ import { exec, type RunResult, toolEnvironment } from '../base/exec.ts';
 import { withDeadline } from '../base/waiting.ts';
 import { sshOptions } from './credentials.ts';
 import { restFiles, s3Files } from './repository-http.ts';
-import type { Reach, RepositoryFiles } from './repository-reach.ts';
+import type { RepositoryContext, RepositoryFiles } from './repository-reach.ts';
 import { ResticError } from './restic-error.ts';
 import type { ResticHost } from './restic-host.ts';
 import { findingOf, isAbsent, linesOf } from './restic-words.ts';
 
-/** The names that restic gives to a pack until it is whole, in a directory and over SFTP. */
+/** Matches the temporary names that restic gives to a pack while it writes it, in a directory and over SFTP. */
 const UNFINISHED = /(?:^|\/)(data\/[0-9a-f]{2}\/[0-9a-f]{64}-(?:tmp|restic-temp)-[0-9a-f]+)$/gm;
 /** Time in ms that a killed program gets to end. */
 const KILL_MS = 10_000;
 
 /** Runs a tool, and returns its output. Undefined when sftp finds no such file. */
-async function tool(reach: Reach, argv: [string, ...string[]], input?: string): Promise<string | undefined> {
+async function runTool(
+  reach: RepositoryContext,
+  argv: [string, ...string[]],
+  input?: string,
+): Promise<string | undefined> {
   const { target, host, signal } = reach;
   const timeoutMs = host.limits.stallMs;
   const piped = input === undefined ? {} : { input: Readable.from([input]) };
@@ -43,14 +47,14 @@ function unfinishedIn(listing = ''): string[] {
   return [...listing.matchAll(UNFINISHED)].flatMap(([, name]) => name ?? []);
 }
 
-/** The number in this column of the last line. */
+/** Returns the number in column `at` of the output's last line. */
 function column(output: string | undefined, at: number): number | undefined {
   const word = output?.trim().split('\n').at(-1)?.trim().split(/\s+/)[at];
   return word !== undefined && /^\d+$/.test(word) ? Number(word) : undefined;
 }
 
-function directoryFiles(reach: Reach, root: string): RepositoryFiles {
-  const run = (...argv: [string, ...string[]]) => tool(reach, argv);
+function directoryFiles(reach: RepositoryContext, root: string): RepositoryFiles {
+  const run = (...argv: [string, ...string[]]) => runTool(reach, argv);
   return {
     remove: async (names) => {
       for (const name of names) await run('rm', '-f', join(root, name));
@@ -73,11 +77,11 @@ export function sftpRoot(repository: string): string {
   return path.startsWith('/') ? path : `./${path}`;
 }
 
-function sftpFiles(reach: Reach, server: string): RepositoryFiles {
+function sftpFiles(reach: RepositoryContext, server: string): RepositoryFiles {
   const { settings } = reach.target;
   const quoted = (path: string): string => `"${path.replace(/["\\]/g, '\\$&').replace(/\p{Cc}/gu, '?')}"`;
   const run = (command: string) =>
-    tool(
+    runTool(
       reach,
       ['sftp', '-b', '-', ...sshOptions(settings), server],
       `@cd ${quoted(sftpRoot(settings.repository))}\n@${command}\n`,
@@ -96,7 +100,7 @@ function sftpFiles(reach: Reach, server: string): RepositoryFiles {
 }
 
 /** The files of a target's repository. */
-export function filesOf(reach: Reach): RepositoryFiles {
+export function filesOf(reach: RepositoryContext): RepositoryFiles {
   const { repository } = reach.target.settings;
   const server = sftpLogin(repository)?.host;
   if (server !== undefined) return sftpFiles(reach, server);

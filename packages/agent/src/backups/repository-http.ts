@@ -5,14 +5,17 @@ import { describeError } from '@n3x/core/base/errors';
 import { readFile } from '../base/disk.ts';
 import { Tail } from '../base/exec.ts';
 import { sendRequest } from '../base/http-client.ts';
-import type { Reach, RepositoryFiles } from './repository-reach.ts';
+import type { RepositoryContext, RepositoryFiles } from './repository-reach.ts';
 import { ResticError } from './restic-error.ts';
 
 /** Time limit in ms of one request. */
 const REQUEST_MS = 60_000;
-/** Maximum size in bytes of an answer that are kept. */
+/** Maximum number of bytes that are kept of an answer. */
 const ANSWER_BYTES = 4096;
-/** No file has this name, because names are the SHA-256 of the content. */
+/**
+ * A snapshot that cannot exist, because names are the SHA-256 of the content. Deleting it probes for an append-only
+ * server.
+ */
 const NO_SNAPSHOT = `snapshots/${'0'.repeat(64)}`;
 /** The hosts of Amazon's S3, each of which serves only its own region. */
 const AMAZON = /^s3(?:[.-][a-z0-9-]+)?\.amazonaws\.com$/;
@@ -24,7 +27,7 @@ interface Answer {
 }
 
 /** Sends DELETE with the certificates and the proxy that restic would use. */
-async function sendDelete(reach: Reach, url: URL, headers: Record<string, string> = {}): Promise<Answer> {
+async function sendDelete(reach: RepositoryContext, url: URL, headers: Record<string, string> = {}): Promise<Answer> {
   const { target, host } = reach;
   const { caFile } = target.settings;
   const signal = AbortSignal.any([reach.signal, AbortSignal.timeout(REQUEST_MS)]);
@@ -45,7 +48,10 @@ function isGone({ status }: Answer): boolean {
   return status === 404 || (status >= 200 && status < 300);
 }
 
-function remover({ target, host }: Reach, send: (name: string) => Promise<Answer>): RepositoryFiles['remove'] {
+function remover(
+  { target, host }: RepositoryContext,
+  send: (name: string) => Promise<Answer>,
+): RepositoryFiles['remove'] {
   return async (names) => {
     for (const name of names) {
       const answer = await send(name);
@@ -56,8 +62,8 @@ function remover({ target, host }: Reach, send: (name: string) => Promise<Answer
 }
 
 /** The files on a REST server. */
-export function restFiles(reach: Reach): RepositoryFiles {
-  // This address has the login.
+export function restFiles(reach: RepositoryContext): RepositoryFiles {
+  // This URL includes the login.
   const root = (reach.access.env['RESTIC_REPOSITORY'] ?? '').replace(/^rest:|\/$/g, '');
   const send = (name: string) => sendDelete(reach, new URL(`${root}/${name}`));
   return { remove: remover(reach, send), isAppendOnly: async () => (await send(NO_SNAPSHOT)).status === 403 };
@@ -71,7 +77,7 @@ function sha256(text: string): string {
 function signed({ host, pathname }: URL, region: string, env: NodeJS.ProcessEnv): Record<string, string> {
   const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
   const token = env['AWS_SESSION_TOKEN'];
-  // In the order of their names.
+  // The signature needs the headers sorted by name.
   const headers = {
     host,
     'x-amz-content-sha256': sha256(''),
@@ -91,7 +97,7 @@ function signed({ host, pathname }: URL, region: string, env: NodeJS.ProcessEnv)
 }
 
 /** The objects in a bucket. */
-export function s3Files(reach: Reach): RepositoryFiles {
+export function s3Files(reach: RepositoryContext): RepositoryFiles {
   const { env } = reach.access;
   const [, scheme, server = '', path = ''] =
     /^s3:(https?:\/\/)?([^/]+)(.*)$/.exec(reach.target.settings.repository) ?? [];

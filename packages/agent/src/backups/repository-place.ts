@@ -1,4 +1,7 @@
-/** Where a repository with a path really lies. Without its NAS, restic would create it in the empty mount point. */
+/**
+ * Checks which file system a repository with a local path is really on. If its NAS is not mounted, restic would create
+ * the repository in the empty mount point.
+ */
 import { dirname, join, relative, resolve } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
 import type { Note } from '@n3x/core/model/note';
@@ -7,9 +10,9 @@ import { readIfThere, unlessMissing } from '../base/files.ts';
 import { withDeadline } from '../base/waiting.ts';
 import type { Target } from './restic-error.ts';
 
-/** The files with what should be mounted, and with what is. Both have the format of fstab(5). */
+/** The tables of file systems that should be mounted, and that are mounted. Both have the format of fstab(5). */
 const TABLES = { wanted: '/etc/fstab', mounted: '/proc/self/mounts' };
-/** A link may lead to a NAS that hangs. */
+/** Time limit in ms for resolving symbolic links, because a link may lead to a NAS that hangs. */
 const LINKS_MS = 5_000;
 
 async function mountPoints(table: string): Promise<string[]> {
@@ -21,7 +24,7 @@ async function mountPoints(table: string): Promise<string[]> {
 }
 
 /** The mount points above a path, other than the root. */
-function above(path: string, points: readonly string[]): string[] {
+function mountsAbove(path: string, points: readonly string[]): string[] {
   return points.filter((point) => `${path}/`.startsWith(`${point}/`));
 }
 
@@ -35,8 +38,9 @@ async function withoutLinks(path: string): Promise<string> {
 }
 
 /**
- * Checks a new target on this host. Throws `N3X_REFUSED` if the fstab has a file system for its path that is not mounted.
- * Returns a note if it is on the root file system, as it is when a NAS without such a line is not mounted.
+ * Checks a new target on this host. Throws `N3X_REFUSED` if the fstab has a file system for its path that is not
+ * mounted. Returns a note if the path is on the root file system, which is also the case for an unmounted NAS that the
+ * fstab does not list.
  */
 export async function checkRepositoryPlace({ name, settings }: Target, host: string, tables = TABLES): Promise<Note[]> {
   const { repository } = settings;
@@ -45,15 +49,15 @@ export async function checkRepositoryPlace({ name, settings }: Target, host: str
   const given = resolve(repository);
   // A path on a mounted file system is not touched here, because that may hang.
   const path =
-    above(given, mounted).length > 0
+    mountsAbove(given, mounted).length > 0
       ? given
       : await withDeadline(withoutLinks(given), LINKS_MS, `reading ${repository} on host ${host}`, () => undefined);
-  const missing = above(path, await mountPoints(tables.wanted)).find((point) => !mounted.includes(point));
+  const missing = mountsAbove(path, await mountPoints(tables.wanted)).find((point) => !mounted.includes(point));
   if (missing !== undefined) {
     const message = `${missing} is not mounted on host ${host}, so backups to ${repository} would fill the disk beneath it: mount it there, and repeat this`;
     throw new N3xError('N3X_REFUSED', message);
   }
-  if (above(path, mounted).length > 0) return [];
+  if (mountsAbove(path, mounted).length > 0) return [];
   const wayOut = `If a NAS or a disk belongs there, run \`n3xctl backup target delete ${name}\`, mount it, and create the target again`;
   const message = `${repository} is on the root file system of ${host}, so its backups are lost with that host. ${wayOut}`;
   return [{ code: 'TargetOnOwnDisk', message }];

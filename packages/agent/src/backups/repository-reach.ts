@@ -1,13 +1,13 @@
-/** What n3x can do with single files of a repository, whatever stores them. */
+/** The interface for access to single files of a repository, whatever kind of storage holds them. */
 import type { Access } from './credentials.ts';
 import type { Target } from './restic-error.ts';
 import type { ResticHost } from './restic-host.ts';
 
-/** What only a repository in a file system has. Names are paths from its root. */
+/** The operations that exist only for a repository in a file system. Names are paths relative to its root. */
 export interface RepositoryDisk {
   /** Undefined when the file does not exist. */
   bytesOf(name: string): Promise<number | undefined>;
-  /** Copies a file of this host. After a failure, a part of it may be there. */
+  /** Copies a file from this host into the repository. A failure may leave a partial file. */
   put(source: string, name: string): Promise<void>;
   freeBytes(): Promise<number>;
   /** The packs that restic has begun to write, and has not finished. */
@@ -16,15 +16,15 @@ export interface RepositoryDisk {
 
 /** The files of one repository. Methods reject with `N3xError`, or with the signal's reason. */
 export interface RepositoryFiles {
-  /** Removes these files, as far as they exist. */
+  /** Removes these files, and ignores those that do not exist. */
   remove(names: readonly string[]): Promise<void>;
-  /** Whether the server says beforehand that it deletes nothing but locks. */
+  /** Probes whether the server is append-only, which means that it deletes nothing but locks. */
   isAppendOnly?(): Promise<boolean>;
   readonly disk?: RepositoryDisk;
 }
 
 /** How to reach a repository. */
-export interface Reach {
+export interface RepositoryContext {
   readonly target: Target;
   readonly host: ResticHost;
   readonly access: Access;

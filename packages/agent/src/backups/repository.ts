@@ -10,15 +10,18 @@ import { packsShareIn } from './restic-words.ts';
 
 /** Maximum number of snapshots in one command line. */
 const FORGET_MAX = 500;
-/** The packs in one slice of a check, which are about 4 GiB. Each slice checks the structure again, so they are not fewer. */
+/**
+ * Number of packs in one slice (one part of a check), about 4 GiB. Slices are not smaller, because each one checks the
+ * structure again.
+ */
 const SLICE_PACKS = 256;
 /** restic assigns a pack to a slice by the first byte of its id. */
 const SLICES_MAX = 256;
 
-/** Is told which share of its packs a check has read. */
+/** Receives the share of its packs that a check has read. */
 type OnRead = (share: number) => void;
 
-/** Runs a check. Returns restic's words about damage, if it has found any. */
+/** Runs a check. Returns restic's description of the damage, if it has found any. */
 async function damageIn(restic: Restic, args: readonly string[], onRead: OnRead): Promise<string | undefined> {
   const onLine = (line: string): void => {
     const share = packsShareIn(line);
@@ -29,13 +32,17 @@ async function damageIn(restic: Restic, args: readonly string[], onRead: OnRead)
     return undefined;
   } catch (error) {
     if (!(error instanceof ResticError) || error.problem !== 'damaged') throw error;
-    // Files are also missing when their disk was unmounted meanwhile.
+    // Make sure that the repository still opens, because files also look missing when their disk was unmounted during
+    // the check.
     await restic.open();
     return error.said;
   }
 }
 
-/** A check only reads, so it needs its lock only against false alarms while another program deletes files. */
+/**
+ * Runs a check without a lock. A check only reads, so its lock only prevents false alarms while another program deletes
+ * files. Rejects instead of reporting damage if another program has used the repository meanwhile.
+ */
 async function damageWithoutLock(restic: Restic, args: readonly string[], onRead: OnRead): Promise<string | undefined> {
   const content = async () => [...(await restic.list('index')), ...(await restic.list('snapshots'))].join();
   const before = await content();
@@ -57,15 +64,18 @@ async function check(restic: Restic, flags: readonly string[], onRead: OnRead): 
 }
 
 /**
- * Checks the structure of a repository, and with `readsData` all its data. It may be full or read-only. Rejects with
- * `N3X_CORRUPT` only for damage.
+ * Checks the structure of a repository, and with `readsData` all its data. This also works if the repository is full or
+ * read-only. Rejects with `N3X_CORRUPT` only for damage.
  */
 export async function checkRepository(restic: Restic, readsData: boolean): Promise<void> {
   await restic.open();
   await check(restic, readsData ? ['--read-data'] : [], () => undefined);
 }
 
-/** The same for the slice of the data that follows `after`. `onRead` gets the share of all slices that is read. */
+/**
+ * Like {@link checkRepository}, but reads only the slice of the data that follows `after`. `onRead` gets the progress
+ * over all slices.
+ */
 export async function checkSlice(restic: Restic, after: Slices | undefined, onRead: OnRead): Promise<Slices> {
   await restic.open();
   const wanted = after?.total ?? Math.ceil((await restic.list('packs')).length / SLICE_PACKS);
@@ -82,7 +92,10 @@ function notDeleted({ host, target }: Restic, ids: readonly string[], why: strin
   return new N3xError('N3X_DRIVER', message);
 }
 
-/** Some versions of restic exit with 0 when they could not delete a snapshot. So this looks. */
+/**
+ * Deletes snapshots, and then verifies that they are gone. Some versions of restic exit with 0 when they could not
+ * delete one.
+ */
 async function forgetSnapshots(restic: Restic, ids: readonly string[]): Promise<void> {
   for (let at = 0; at < ids.length; at += FORGET_MAX) {
     const some = ids.slice(at, at + FORGET_MAX);
@@ -100,7 +113,7 @@ async function forgetSnapshots(restic: Restic, ids: readonly string[]): Promise<
   }
 }
 
-/** Whether the work has found room. */
+/** Awaits `work`. Returns false if it failed because the target is full, and rethrows other errors. */
 async function fits(work: Promise<unknown>): Promise<boolean> {
   try {
     await work;
@@ -111,20 +124,25 @@ async function fits(work: Promise<unknown>): Promise<boolean> {
   }
 }
 
-/** With `repacks`, it also copies packs that are partly in use. That needs room before it frees any. */
+/**
+ * Runs `restic prune`, and removes unfinished packs. With `repacks`, it also rewrites packs that are partly in use,
+ * which needs free space before it frees any.
+ */
 async function prune(restic: Restic, repacks: boolean): Promise<void> {
   const before = await restic.unlessFailed('backup.unfinishedUnknown', async ({ disk }) => disk?.unfinished());
   await restic.run(['prune', ...(repacks ? [] : ['--max-repack-size', '0'])]);
-  // restic never removes these. Their writers have ended, or the prune would not have got its lock.
+  // restic never removes unfinished packs. Their writers have ended, or the prune would not have got its lock.
   if (before?.length) await (await restic.files()).remove(before);
 }
 
-/** restic has just said that the target is full. */
+/**
+ * Deletes snapshots and prunes on a target that restic has just reported as full. It first releases the reserved space.
+ */
 async function forgetWhenFull(restic: Restic, ids: readonly string[]): Promise<void> {
   await releaseReserve(restic);
   await forgetSnapshots(restic, ids);
   await prune(restic, false);
-  // The room may now suffice. If not, the last prune removes the copies.
+  // There may now be enough space to repack. If not, another prune removes the copies that the failed attempt has left.
   if (!(await fits(prune(restic, true)))) await prune(restic, false);
 }
 
@@ -135,7 +153,7 @@ export async function isAppendOnly(restic: Restic): Promise<boolean> {
 
 /**
  * Deletes these snapshots, if any, and then all data that nothing refers to. It works on a full target too. On an
- * append-only server it writes nothing, and rejects if a whole backup should go.
+ * append-only server it writes nothing, and rejects if `ids` includes a complete backup.
  */
 export async function forget(restic: Restic, ids: readonly string[]): Promise<void> {
   if (await isAppendOnly(restic)) {

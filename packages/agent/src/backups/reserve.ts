@@ -1,6 +1,6 @@
 /**
- * A file that keeps room free in a repository. restic must write a lock and an index before it deletes anything, so a
- * disk without any room could never be pruned. REST and S3 have no place for such a file.
+ * Manages the reserve, a file that holds back some space in a repository. restic must write a lock and an index before
+ * it deletes anything, so a completely full disk could never be pruned. REST and S3 have no place for such a file.
  */
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
@@ -11,7 +11,10 @@ import type { Restic } from './restic.ts';
 const NAME = 'n3x-reserve';
 const BYTES = 8 * 1_048_576;
 
-/** A file on this host with the content. It is random, because a file system may compress. */
+/**
+ * Returns the path of a local file with the reserve's content, and creates it if needed. The content is random, because
+ * a file system may compress.
+ */
 async function sourceIn(directory: string): Promise<string> {
   const path = join(directory, NAME);
   if ((await unlessMissing(stat(path)))?.size === BYTES) return path;
@@ -28,7 +31,7 @@ export async function keepReserve(restic: Restic): Promise<void> {
   });
 }
 
-/** Gives the room of the reserve to restic. */
+/** Deletes the reserve, so that restic can use its space. */
 export async function releaseReserve(restic: Restic): Promise<void> {
   const files = await restic.files();
   if (files.disk !== undefined) await files.remove([NAME]);

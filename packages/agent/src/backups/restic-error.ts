@@ -1,4 +1,4 @@
-/** The errors of a backup target, in the words that users read. */
+/** The error class for failures of a backup target, with the messages that users see. */
 import { N3xError } from '@n3x/core/base/errors';
 import type { BackupTarget } from '@n3x/core/model/backup/backup-target';
 import type { Finding, ResticProblem, Retry } from './restic-words.ts';
@@ -32,9 +32,9 @@ function messageOf({ name, settings }: Target, host: string, { problem, said }: 
 /** A failed run of restic, or a failed request to its repository. */
 export class ResticError extends N3xError {
   readonly problem: ResticProblem;
-  /** The program's own words, in one line and without secrets. */
+  /** The program's own error message, in one line and without secrets. */
   readonly said: string;
-  /** Whether restic has got no lock because the target takes no changes. */
+  /** Whether restic could not take a lock because the target accepts no writes. */
   readonly lacksLock: boolean;
   /** The request whose failures made n3x end the run. */
   readonly gaveUpOn: Retry | undefined;
@@ -49,7 +49,7 @@ export class ResticError extends N3xError {
   }
 }
 
-/** Whether an error is of restic, and has this problem. */
+/** Whether `error` is a {@link ResticError} with this problem. */
 export function hasProblem(error: unknown, problem: ResticProblem): boolean {
   return error instanceof ResticError && error.problem === problem;
 }

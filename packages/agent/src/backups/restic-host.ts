@@ -7,13 +7,13 @@ import { OwnRuns } from './own-runs.ts';
 
 /** Times in ms. */
 export interface ResticLimits {
-  /** Another's lock is dead when it has not been renewed for this long. restic's own rule has the same time. */
+  /** A foreign lock counts as dead when it has not been renewed for this long. restic itself uses the same time. */
   readonly staleMs: number;
-  /** How long a run waits for a lock. It outlasts a dead one. */
+  /** How long a run waits for a lock. It is longer than `staleMs`, so that a run outlasts a dead lock. */
   readonly lockWaitMs: number;
-  /** A run ends when it has moved nothing for this long. That is before others may remove its lock. */
+  /** A run is aborted when it has made no progress for this long. That is before others may remove its lock. */
   readonly stallMs: number;
-  /** The same for a backup to a full disk. restic 0.18 may wait for ever there, without a word. */
+  /** The shorter stall limit for a backup to a full disk, where restic 0.18 may wait for ever without any output. */
   readonly fullMs: number;
 }
 
@@ -34,7 +34,7 @@ export function resticDirectory(dataDir: string): string {
   return join(dataDir, 'backups');
 }
 
-/** Create one for each start of n3xd. */
+/** Creates the shared state, once for each start of n3xd. `shorter` overrides limits. */
 export function resticHost(
   name: string,
   directory: string,

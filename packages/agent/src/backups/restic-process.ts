@@ -1,4 +1,7 @@
-/** One process of restic. It is ended when it stalls, loses its lock, or repeats a request in vain. */
+/**
+ * Runs and supervises one restic process. The process is ended when it stalls, loses its lock, or keeps retrying a
+ * failing request.
+ */
 import type { Writable } from 'node:stream';
 import { exec, type RunResult, signalGroup, signalProcess } from '../base/exec.ts';
 import { pause } from '../base/waiting.ts';
@@ -8,9 +11,11 @@ import { cacheOf, limitText, type ResticHost } from './restic-host.ts';
 import { type Finding, findingOf, losesLock, mayLeaveLock, type Retry, retryIn } from './restic-words.ts';
 import { Stall } from './stall.ts';
 
-/** restic must end with n3xd, because the next n3xd clears the files that it reads. */
+/**
+ * Runs restic at low priority, and kills it when n3xd dies, because the next n3xd clears the files that restic reads.
+ */
 const PREFIX = ['setpriv', '--pdeathsig', 'KILL', 'nice', '-n', '10'] as const;
-/** Time limit in ms of a run that keeps moving. */
+/** Time limit in ms of a run that keeps making progress. */
 const RUN_MS = 21 * 86_400_000;
 /** In ms: the time that an interrupted restic gets to remove its lock, and the time after which nobody waits for it. */
 const UNLOCK_MS = 3_000;
@@ -23,14 +28,15 @@ const TRIES_MAX = 3;
 const OUTPUT_BYTES_MAX = 256 * 1_048_576;
 const LINE_MAX = 8192;
 const REQUESTS_MAX = 10_000;
-/** The commands that need the repository for themselves. */
+/** The commands that take an exclusive lock. */
 const EXCLUSIVE = new Set(['check', 'forget', 'prune']);
 
 /** The commands that write into a repository that exists. */
 const WRITING = new Set(['backup', 'copy', 'forget', 'prune']);
 /**
- * restic writes into a directory through this descriptor. By its path, it would go on below the mount point of a disk that
- * somebody has unmounted, and report a snapshot whose data is in two places.
+ * restic writes to a local repository through this file descriptor, which {@link PIN} opens. With a path, it would
+ * continue below the mount point of a disk that somebody has unmounted, and report a snapshot whose data is in two
+ * places.
  */
 const PINNED = '/proc/self/fd/9';
 const PIN = [
@@ -60,7 +66,7 @@ export interface ResticRun {
 /** What a process needs. */
 export interface Launch extends ResticRun {
   readonly host: ResticHost;
-  /** A copy has two. */
+  /** The addresses of the repositories in use. A copy has two, and the destination comes first. */
   readonly repositories: readonly string[];
   readonly access: Access;
   readonly args: readonly string[];
@@ -83,33 +89,38 @@ interface Reason {
   readonly stalledMs?: number;
 }
 
-/** A process that hangs in the kernel, for example on a dead mount. */
+/**
+ * The result for a process that n3x stopped waiting for, because it hangs in the kernel, for example on a dead mount.
+ */
 const ABANDONED: RunResult = { code: null, signal: 'SIGKILL', stdout: '', stderr: '', timedOut: false };
 
 class ResticProcess {
   readonly #launch: Launch;
   readonly #stall: Stall;
-  readonly #locks: boolean;
+  readonly #takesLock: boolean;
   readonly #isExclusive: boolean;
-  /** The directory that it writes to. */
+  /** The local repository that the process writes to, if any. See {@link PINNED}. */
   readonly #pinned: string | undefined;
   readonly #givenUp = new AbortController();
   readonly #over = new AbortController();
   readonly #abandoned = Promise.withResolvers<RunResult>();
   readonly #timers: NodeJS.Timeout[] = [];
   readonly #tries = new Map<string, number>();
-  /** The last line of its standard error, until that is whole. */
-  #rest = '';
-  /** The same for its standard output. */
-  #shown = '';
+  /** The incomplete last line of stderr. */
+  #partialStderr = '';
+  /** The incomplete last line of stdout. */
+  #partialStdout = '';
   #reason: Reason | undefined;
-  /** Whether the disk is full, asked once while the process is quiet. A dead target never answers. */
-  #room: 'unknown' | 'asked' | 'full' | 'free' = 'unknown';
+  /**
+   * Whether the target's disk is full. It is queried once each time the process goes quiet. A dead target never
+   * answers.
+   */
+  #diskSpace: 'unknown' | 'asked' | 'full' | 'free' = 'unknown';
 
   constructor(launch: Launch) {
     this.#launch = launch;
     this.#stall = new Stall(launch.host.limits.stallMs);
-    this.#locks = !launch.args.includes('--no-lock');
+    this.#takesLock = !launch.args.includes('--no-lock');
     this.#isExclusive = EXCLUSIVE.has(launch.args[0] ?? '');
     const [repository] = launch.repositories;
     this.#pinned = WRITING.has(launch.args[0] ?? '') && repository?.startsWith('/') ? repository : undefined;
@@ -119,7 +130,7 @@ class ResticProcess {
     const { host, access, args, signal, cwd = '/', output, prefix = [] } = this.#launch;
     const cache = cacheOf(host);
     const fromMs = Date.now();
-    // Deleting files moves few bytes, so restic's counters must show that it goes on.
+    // Deleting files transfers few bytes, so restic's counters must show that it makes progress.
     const showsCounters = this.#isExclusive || this.#launch.onLine !== undefined;
     const env = showsCounters ? { ...access.env, RESTIC_PROGRESS_FPS: String(1000 / POLL_MS) } : access.env;
     let watching: Promise<OwnRun[]> | undefined;
@@ -134,7 +145,7 @@ class ResticProcess {
       onStart: (pid) => {
         watching = this.#watch(pid, fromMs);
       },
-      onOutput: (chunk, stream) => this.#hear(Buffer.from(chunk), stream),
+      onOutput: (chunk, stream) => this.#onOutput(Buffer.from(chunk), stream),
       end: (pid) => this.#end(pid),
     });
     const result = await Promise.race([running, this.#abandoned.promise]);
@@ -146,11 +157,12 @@ class ResticProcess {
     return this.#judge({ ...result, stderr: this.#withPath(result.stderr) }, cache);
   }
 
-  /** restic's words, with the path that the user knows. */
+  /** Replaces {@link PINNED} in restic's output with the path that the user knows. */
   #withPath(text: string): string {
     return text.replaceAll(PINNED, () => this.#pinned ?? PINNED);
   }
 
+  /** Decides whether the run has succeeded, and classifies a failure. */
   #judge(result: RunResult, cache: string): Ended {
     const { access, alsoFine } = this.#launch;
     const reason = this.#reason;
@@ -159,15 +171,18 @@ class ResticProcess {
     const finding = findingOf(result, { secrets: access.secrets, cache, fatal: reason?.line });
     if (reason?.stalledMs === undefined) return { result, failure: { ...finding, gaveUpOn: reason?.retry } };
     const said = `no data was transferred for ${limitText(reason.stalledMs)}`;
-    const problem = this.#room === 'full' ? 'full' : 'silent';
+    const problem = this.#diskSpace === 'full' ? 'full' : 'silent';
     return { result, failure: { problem, said, lacksLock: false, mayBeFull: false } };
   }
 
-  /** Runs until the process has ended, and returns its record for each repository. */
+  /**
+   * Records the run, and polls the process for a stall until it has ended. Returns its record for each locked
+   * repository.
+   */
   async #watch(pid: number, fromMs: number): Promise<OwnRun[]> {
     const { host, repositories, output } = this.#launch;
     const isExclusive = this.#isExclusive;
-    const locked = this.#locks ? repositories : [];
+    const locked = this.#takesLock ? repositories : [];
     const added = await Promise.all(
       locked.map((repository) => host.runs.add({ repository, pid, isExclusive, fromMs })),
     );
@@ -182,49 +197,53 @@ class ResticProcess {
         return false;
       });
       if (hasStalled) this.#giveUp({ stalledMs: host.limits.stallMs });
-      else if (this.#reason === undefined) this.#checkRoom();
+      else if (this.#reason === undefined) this.#checkDiskSpace();
     }
   }
 
-  /** Only commands that write packs wait for room. A prune gets its whole time, because it frees the disk. */
-  #checkRoom(): void {
+  /**
+   * Checks whether a quiet process waits on a full disk, and then aborts a backup or copy early. Only those commands
+   * write packs. A prune gets the whole stall limit, because it frees space.
+   */
+  #checkDiskSpace(): void {
     const { host, args, isFull } = this.#launch;
     const adds = args[0] === 'backup' || args[0] === 'copy';
-    if ((!adds && args[0] !== 'prune') || this.#room === 'asked') return;
-    if (this.#stall.quietMs < host.limits.fullMs) this.#room = 'unknown';
-    else if (this.#room === 'full' && adds) this.#giveUp({ stalledMs: host.limits.fullMs });
-    else if (this.#room === 'unknown') {
-      this.#room = 'asked';
+    if ((!adds && args[0] !== 'prune') || this.#diskSpace === 'asked') return;
+    if (this.#stall.quietMs < host.limits.fullMs) this.#diskSpace = 'unknown';
+    else if (this.#diskSpace === 'full' && adds) this.#giveUp({ stalledMs: host.limits.fullMs });
+    else if (this.#diskSpace === 'unknown') {
+      this.#diskSpace = 'asked';
       const answer = (isSo: boolean): void => {
-        this.#room = isSo ? 'full' : 'free';
+        this.#diskSpace = isSo ? 'full' : 'free';
       };
       isFull(this.#over.signal).then(answer, () => answer(false));
     }
   }
 
-  #hear(chunk: Buffer, stream: 'stdout' | 'stderr'): void {
+  #onOutput(chunk: Buffer, stream: 'stdout' | 'stderr'): void {
     this.#stall.printed(chunk.length);
     if (stream === 'stdout') {
       this.#stall.showed(chunk.toString());
       const { onLine } = this.#launch;
       if (onLine === undefined) return;
-      const shown = (this.#shown + chunk.toString()).split('\n');
-      this.#shown = (shown.pop() ?? '').slice(0, LINE_MAX);
+      const shown = (this.#partialStdout + chunk.toString()).split('\n');
+      this.#partialStdout = (shown.pop() ?? '').slice(0, LINE_MAX);
       for (const line of shown) onLine(line);
       return;
     }
-    const lines = (this.#rest + chunk.toString()).split('\n');
-    this.#rest = (lines.pop() ?? '').slice(0, LINE_MAX);
+    const lines = (this.#partialStderr + chunk.toString()).split('\n');
+    this.#partialStderr = (lines.pop() ?? '').slice(0, LINE_MAX);
     for (const line of lines.map((one) => this.#withPath(one))) {
       const retry = retryIn(line);
       if (retry !== undefined) this.#stall.retried();
-      if (retry === undefined ? losesLock(line) : this.#isInVain(retry)) this.#giveUp({ line, retry });
+      if (retry === undefined ? losesLock(line) : this.#shouldGiveUp(retry)) this.#giveUp({ line, retry });
     }
   }
 
-  #isInVain({ request, verb, type, isHopeless }: Retry): boolean {
+  /** Counts a retry, and returns whether n3x should give up on the run. */
+  #shouldGiveUp({ request, verb, type, isHopeless }: Retry): boolean {
     // After its last try, restic 0.14 would act as if that lock did not exist.
-    if (this.#locks && type === 'lock' && verb === 'Load') return true;
+    if (this.#takesLock && type === 'lock' && verb === 'Load') return true;
     if (this.#tries.size >= REQUESTS_MAX) this.#tries.clear();
     const tries = (this.#tries.get(request) ?? 0) + 1;
     this.#tries.set(request, tries);
@@ -238,15 +257,16 @@ class ResticProcess {
     this.#givenUp.abort();
   }
 
+  /** Kills the process. If it takes a lock, it first gets SIGINT and some time to remove that lock. */
   #end(pid: number): void {
     if (this.#timers.length > 0) return;
-    if (this.#locks) signalProcess(pid, 'SIGINT');
+    if (this.#takesLock) signalProcess(pid, 'SIGINT');
     const kill = (): void => {
       signalGroup(pid, 'SIGKILL');
       this.#launch.onKilled?.();
     };
     this.#timers.push(
-      setTimeout(kill, this.#locks ? UNLOCK_MS : 0),
+      setTimeout(kill, this.#takesLock ? UNLOCK_MS : 0),
       setTimeout(() => this.#abandoned.resolve(ABANDONED), ABANDON_MS),
     );
   }

@@ -1,26 +1,29 @@
-/** Reads what restic, ssh and sftp write. restic has exit codes for only a few failures, and only since 0.17. */
+/**
+ * Parses the output of restic, ssh and sftp, mainly to classify failures. restic has exit codes for only a few
+ * failures, and only since 0.17.
+ */
 import type { RunResult } from '../base/exec.ts';
 
 /**
  * Why a run has failed.
- * - `key`, `missing`: the key does not open the repository, or there is none.
+ * - `key`, `missing`: the key does not open the repository, or the repository does not exist.
  * - `locked`: another lock is in the way, or cannot be read.
- * - `full`, `hostFull`: the target has no room, or this host has none for restic's own files.
- * - `silent`: the server is not reached, or has moved nothing.
- * - `damaged`: a check has read something, and it was wrong.
+ * - `full`, `hostFull`: the target has no free space, or this host has none for restic's own files.
+ * - `silent`: the server cannot be reached, or has transferred nothing.
+ * - `damaged`: a check has read corrupt data.
  */
 export type ResticProblem = 'key' | 'missing' | 'locked' | 'full' | 'hostFull' | 'silent' | 'damaged' | 'other';
 
-/** What a failed run has said. */
+/** The diagnosis of a failed run. */
 export interface Finding {
   readonly problem: ResticProblem;
-  /** One line. For `silent`, only the cause. */
+  /** The error message, in one line. For `silent`, it has only the cause. */
   readonly said: string;
   /** Whether restic could not write its own lock. */
   readonly lacksLock: boolean;
   /** Whether a full disk may be the hidden cause. restic 0.14 then often crashes, and over SFTP only says "Failure". */
   readonly mayBeFull: boolean;
-  /** Set when ssh has failed, and restic has ended before it passed ssh's words on. */
+  /** Set when ssh has failed, and restic has ended before it passed on ssh's error message. */
   readonly lacksCause?: true;
 }
 
@@ -42,13 +45,17 @@ const RETRY = /^((\w+)\((?:<(\w+)\/(\w*)>)?.*?\)) returned error, retrying after
 const RECOVERED = /operation successful after/;
 const FULL = /no space left on device|quota exceeded|insufficient storage|minimum free (?:disk|drive) threshold/i;
 const WRITE_FAILED = /(?:Write|OpenFile|Close): sftp: .*SSH_FX_FAILURE/;
-/** The second form comes when the repository goes away just after restic has found it. */
+/**
+ * Matches a missing repository. The `Load` form appears when the repository disappears just after restic has found it.
+ */
 const NO_CONFIG = /(?:unable to open config file|Load\(<config\/).*(?:does not exist|no such file)/;
 const OWN_FILES = /restic-temp-pack-|restic-check-cache-/;
 const REFUSED = /read-only file system|permission denied|access denied|forbidden|x509: |\(40[13]\)/i;
 const NO_ANSWER =
   /connection (?:refused|timed out|reset|lost)|no route to host|network is unreachable|no such host|could not resolve hostname|i\/o timeout|broken pipe|(?<=": )EOF/i;
-/** After a failed list, a check misses every file. */
+/**
+ * Matches failed transfers. They are not damage, although a check reports every file as missing after a failed listing.
+ */
 const NOT_RECEIVED = /ssh command exited|HTTP response \((?!404|416)|^List\(.* failed: /;
 const DAMAGE =
   /ciphertext verification failed|does not match|invalid data|different data in indexes|not found in (?:the )?(?:index|repository)|does not exist|unexpected file size|too (?:short|small)|contains \d+ errors/;
@@ -66,7 +73,9 @@ export function retryIn(line: string): Retry | undefined {
   return { line, request, verb, type, id, isHopeless: [FULL, REFUSED, WRITE_FAILED].some((words) => words.test(line)) };
 }
 
-/** The share of its packs that a check or a copy has done, by a line such as `[0:10] 12.00%  12 / 100 packs`. */
+/**
+ * Returns the share of packs that a check or a copy has processed, from a line such as `[0:10] 12.00% 12 / 100 packs`.
+ */
 export function packsShareIn(line: string): number | undefined {
   const [, done, total] = /^\[[\d:]+\] +[\d.]+% +(\d+) \/ ([1-9]\d*) packs/.exec(line) ?? [];
   return total === undefined ? undefined : Number(done) / Number(total);
@@ -113,7 +122,10 @@ function causeIn(lines: readonly string[], cache: string): readonly [ResticProbl
   return unread === undefined ? undefined : ['other', unread];
 }
 
-/** `lines` are those that count. */
+/**
+ * Classifies a failure by its exit code and the relevant lines of stderr. Also returns the line with the cause, if
+ * there is one.
+ */
 function problemIn(code: number | null, lines: readonly string[], cache: string): readonly [ResticProblem, string?] {
   const text = lines.join('\n');
   if (code === 12 || /wrong password/.test(text)) return ['key'];
@@ -127,8 +139,8 @@ function problemIn(code: number | null, lines: readonly string[], cache: string)
 }
 
 /**
- * Explains a failed run. `fatal` is the line at which n3x has ended it, and `cache` is the folder of restic's cache. A
- * retry counts only when restic had no time for a verdict, and a line of ssh only when it was ssh's last.
+ * Explains a failed run. `fatal` is the line that made n3x end the run, and `cache` is the folder of restic's cache. A
+ * retry message counts only if restic ended before it gave a final error. Of ssh's lines, only the last one counts.
  */
 export function findingOf(
   { code, signal, stderr }: RunResult,

@@ -18,7 +18,10 @@ export { ResticError };
 
 /** The times between two tries to get a lock. */
 const LOCK_PAUSES: BackoffLimits = [1_000, 30_000];
-/** restic writes up to five packs of 16 MiB at a time, and removes those that do not fit. */
+/**
+ * A disk with fewer free bytes counts as full. restic writes up to five packs of 16 MiB at a time, and removes those
+ * that do not fit.
+ */
 const FULL_BYTES = 96 * 1_048_576;
 
 interface Run extends ResticRun {
@@ -38,7 +41,7 @@ export class Restic {
     this.#signal = signal;
   }
 
-  /** The same repository, for runs that this signal ends too. */
+  /** Returns a handle to the same repository, whose runs are also aborted by `signal`. */
   until(signal: AbortSignal): Restic {
     return new Restic(this.target, this.host, AbortSignal.any([this.#signal, signal]));
   }
@@ -50,7 +53,7 @@ export class Restic {
     const removed = new Set<string>();
     for (let tries = 1; ; tries++) {
       try {
-        return await this.#once(args, run);
+        return await this.#runOnce(args, run);
       } catch (error) {
         if (!hasProblem(error, 'locked') || args.includes('--no-lock')) throw error;
       }
@@ -103,7 +106,7 @@ export class Restic {
     return filesOf({ target, host: this.host, access, signal: this.#signal });
   }
 
-  /** The result of work that may fail without harm. A failure goes into the journal as `event`. */
+  /** Runs optional work on the repository's files. A failure is logged as `event`, and gives undefined. */
   async unlessFailed<T>(event: string, work: (files: RepositoryFiles) => Promise<T>): Promise<T | undefined> {
     try {
       return await work(await this.files());
@@ -114,7 +117,10 @@ export class Restic {
     }
   }
 
-  /** Removes the dead locks that `removed` lacks, and adds them to it. Returns who has held the repository, if known. */
+  /**
+   * Removes the dead locks that are not in `removed` yet, and adds them to it. Returns a description of who holds the
+   * repository, if known.
+   */
   async #clearLocks(removed: Set<string>): Promise<string | undefined> {
     const { dead, others } = await this.host.locks.inspect({
       repository: this.target.settings.repository,
@@ -130,7 +136,7 @@ export class Restic {
 
   async #readLock(id: string): Promise<Lock | undefined> {
     try {
-      const { stdout } = await this.#once(['cat', 'lock', id, '--no-lock'], { isImpatient: true });
+      const { stdout } = await this.#runOnce(['cat', 'lock', id, '--no-lock'], { isImpatient: true });
       return lockSchema.safeParse(parseJson(stdout)).data;
     } catch (error) {
       if (error instanceof ResticError) return undefined;
@@ -149,7 +155,7 @@ export class Restic {
     this.host.journal.log('info', 'backup.lockRemoved', { target: this.target.name, lock: id });
   }
 
-  async #once(args: readonly string[], { from, ...run }: Run): Promise<RunResult> {
+  async #runOnce(args: readonly string[], { from, ...run }: Run): Promise<RunResult> {
     const { host } = this;
     const target = await withStandIns(host.directory, this.target);
     const access = await (from
@@ -164,7 +170,7 @@ export class Restic {
     if (failure === undefined) return result;
     if (result.spawnError !== undefined || result.code === 127)
       throw new N3xError('N3X_DRIVER', `host ${host.name} lacks restic or setpriv: install restic and util-linux`);
-    // sftp meets the same failure, and rejects with its cause.
+    // The message of ssh was lost. Run sftp, which hits the same failure and rejects with its cause.
     if (failure.lacksCause) await (await this.files()).disk?.bytesOf('config');
     const isFilled = failure.mayBeFull && (await this.#isFull());
     throw new ResticError(target, host.name, isFilled ? { ...failure, problem: 'full' } : failure);

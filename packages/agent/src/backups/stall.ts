@@ -1,14 +1,17 @@
-/** Tells a slow restic from one that waits for ever. Source of the figures: proc_pid_io(5), proc_pid_stat(5). */
+/**
+ * Detects a stalled restic process, as opposed to a slow one, by its I/O and CPU time. Sources: proc_pid_io(5),
+ * proc_pid_stat(5).
+ */
 
 import { bootMs } from '../base/boot-clock.ts';
 import { readFile } from '../base/disk.ts';
 import { unlessGone } from '../base/files.ts';
 
-/** Fewer bytes are only keepalives, and the renewal of a lock. */
+/** Minimum I/O in bytes that counts as progress. Less may be only keep-alives, and the renewal of a lock. */
 const MOVED_BYTES = 64 * 1024;
 /** Bytes that a failed request may have cost. */
 const RETRY_BYTES = 16 * 1024;
-/** A process that uses more than this share of a core computes. Less may be its garbage collector. */
+/** A process that uses more than this share of a core counts as busy. Less may be only its garbage collector. */
 const BUSY_SHARE = 0.05;
 const MS_PER_TICK = 10;
 
@@ -28,10 +31,14 @@ async function usedBy(pid: number): Promise<Used | undefined> {
   return { bytes, cpuMs: (Number(fields[11]) + Number(fields[12])) * MS_PER_TICK };
 }
 
-/** Watches one process. It moves while it reads, writes or computes, and while its counters change. */
+/**
+ * Watches one process for a stall. The process makes progress while it reads, writes or computes, and while its printed
+ * counters change.
+ */
 export class Stall {
   readonly #limitMs: number;
   #base: Used = { bytes: 0, cpuMs: 0 };
+  /** I/O bytes since the last progress that do not count as a transfer. */
   #idleBytes = 0;
   #counters = '';
   #movedMs = bootMs();
@@ -41,34 +48,37 @@ export class Stall {
     this.#limitMs = limitMs;
   }
 
-  /** The process has printed these bytes. That is no transfer. */
+  /** Notes bytes that the process has printed. They do not count as a transfer. */
   printed(bytes: number): void {
     this.#idleBytes += bytes;
   }
 
-  /** One of its requests has failed. */
+  /** Notes a failed request. Its bytes do not count as a transfer. */
   retried(): void {
     this.#idleBytes += RETRY_BYTES;
   }
 
-  /** It has shown its progress, such as `[0:10] 12.00%  12 / 100 files deleted`. */
+  /** Notes printed counters, such as `[0:10] 12.00%  12 / 100 files deleted`. A change in them counts as progress. */
   showed(text: string): void {
     const counters = text.replace(/^\s*\[[\d:]+\]/gm, '');
     if (counters !== this.#counters) this.excuse();
     this.#counters = counters;
   }
 
-  /** Starts the time again, for example because the process waits for n3xd. */
+  /** Restarts the stall timer, for example because the process waits for n3xd. */
   excuse(): void {
     this.#movedMs = bootMs();
   }
 
-  /** For how long it had not moved at the last poll. */
+  /** Time in ms without progress, as of the last poll. */
   get quietMs(): number {
     return this.#polledMs - this.#movedMs;
   }
 
-  /** Whether it has not moved within the limit. A sleep of the machine counts, because its lock has aged meanwhile. */
+  /**
+   * Polls the process, and returns whether it has made no progress within the limit. A suspend of the machine counts as
+   * a stall, because the process's lock has aged meanwhile.
+   */
   async isOver(pid: number): Promise<boolean> {
     const used = await usedBy(pid);
     const nowMs = bootMs();

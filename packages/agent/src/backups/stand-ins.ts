@@ -1,6 +1,7 @@
 /**
- * The files that a user has given to `cluster restore`. They exist only on that host, so the target keeps its own, and this
- * host uses the given ones in their place for as long as they are there.
+ * Stand-ins are the key and credential files that a user has given to `cluster restore`. They exist only on the host
+ * that ran the restore. So the target's settings keep their own paths, and this host uses the stand-ins instead for as
+ * long as they exist.
  */
 import { join } from 'node:path';
 import { parseJson } from '@n3x/core/base/json';
@@ -14,10 +15,10 @@ import type { Target } from './restic-error.ts';
 
 const FILE = 'stand-ins.json';
 
-/** It holds only while the target has the settings `own`, so `backup target set` ends it. */
+/** The stored record. It applies only while the target's settings equal `own`, so `backup target set` ends it. */
 const recordSchema = z.object({ name: z.string(), own: targetSettingsSchema, given: targetSettingsSchema });
 
-/** Stores the settings with which this host has opened a target. `directory` is that of its runs of restic. */
+/** Stores the settings with which this host has opened a target. `directory` is the host's restic directory. */
 export async function keepStandIns(
   directory: string,
   { name, settings }: Target,
@@ -27,7 +28,7 @@ export async function keepStandIns(
   await writeFileAtomically(join(directory, FILE), `${JSON.stringify({ name, own: settings, given })}\n`, 0o600);
 }
 
-/** The target with the files by which this host opens it. */
+/** Returns the target with its files replaced by this host's stand-ins, if it has any. */
 export async function withStandIns(directory: string, target: Target): Promise<Target> {
   const { name, settings } = target;
   const record = recordSchema.safeParse(parseJson((await readIfThere(join(directory, FILE))) ?? '')).data;
@@ -40,6 +41,6 @@ export async function withStandIns(directory: string, target: Target): Promise<T
     if (await exists(path)) mixed[field] = path;
     else isWhole = false;
   }
-  // The user may have needed fewer files than the target names.
+  // If all stand-ins exist, use exactly the given settings. The user may have needed fewer files than the target names.
   return { name, settings: isWhole ? record.given : mixed };
 }

@@ -1,4 +1,7 @@
-/** The size of a backup's steps. A step limits what a failure loses, and costs a start of restic and a walk over all files. */
+/**
+ * Chooses the size of a backup's steps. A step is one run of restic that stores a part of the data. It limits what a
+ * failure loses, but costs a start of restic and a walk over all files.
+ */
 import { PIECE_BYTES } from './piece-list.ts';
 
 const STEP_BYTES_MIN = 128 * 1_048_576;
@@ -7,7 +10,7 @@ const SHARE = 1 / 8;
 const STEP_MS_MIN = 30_000;
 const STEP_MS_MAX = 3_600_000;
 
-/** How the last step went. */
+/** The duration and the transferred bytes of the last step. */
 export interface Pace {
   readonly ms: number;
   readonly readBytes: number;
@@ -18,7 +21,8 @@ export interface Pace {
 export function stepBytes(totalBytes: number, leftBytes: number, pace: Pace | undefined): number {
   if (totalBytes <= STEP_BYTES_MIN) return Number.POSITIVE_INFINITY;
   const share = totalBytes * SHARE;
-  // Data that the repository has already goes fast, and says nothing about the time that new data takes.
+  // The minimum uses only added bytes. Data that the repository already has is processed quickly, and says nothing
+  // about the speed for new data.
   const shortest = pace === undefined ? 0 : (pace.addedBytes / pace.ms) * STEP_MS_MIN;
   const longest = pace === undefined ? share : (pace.readBytes / pace.ms) * STEP_MS_MAX;
   const bytes = Math.max(STEP_BYTES_MIN, shortest, Math.min(share, longest));

@@ -13,7 +13,7 @@ import type { ImageSink } from '../drivers/storage/images/image-store.ts';
 import { damaged } from './archive.ts';
 import { listTemplates, TEMPLATE_TAG } from './catalog.ts';
 import { readBackup } from './download.ts';
-import { intoImages } from './image-writer.ts';
+import { writeIntoImages } from './image-writer.ts';
 import type { Restic } from './restic.ts';
 import { type Uploaded, upload } from './upload.ts';
 import type { Work } from './work.ts';
@@ -45,12 +45,15 @@ async function saveOne(work: Work, restic: Restic, stage: string, image: Image):
     facts: { cluster: cluster.name, schedule: null },
     snapshot: id,
     images: async () => [{ pooled, bytes: pooled.content.bytes, data }],
-    // The bytes of a job are those of its VM.
+    // Count no bytes, because a job's progress covers only its VM. The call still throws when the job has ended.
     count: () => work.count(0),
   });
 }
 
-/** Stores the images that a target lacks. Rejects only when the work is cancelled, because the VM's backup is good. */
+/**
+ * Stores the images that a target lacks. Rejects only when the work is cancelled. Other failures are returned, because
+ * they do not spoil the VM's backup.
+ */
 export async function saveTemplates(
   work: Work,
   target: BackupTarget,
@@ -77,9 +80,9 @@ export async function saveTemplates(
   return { templates: { ...result, ...(failure !== undefined && { failure }) } };
 }
 
-/** Writes a template into an image that reads as zeros. Durable when it resolves. */
+/** Writes a template's backup into an image that is all zeros. The image is durable when this resolves. */
 export function readTemplate(restic: Restic, backup: string, { path, bytes, onWritten }: ImageSink): Promise<void> {
-  return intoImages([path], (write) =>
+  return writeIntoImages([path], (write) =>
     readBackup(restic, backup, {
       piece: async (position, offset, data) => {
         if (position > 0 || offset + data.length > bytes) throw damaged('the template', 'it is larger than its image');

@@ -1,8 +1,9 @@
 /**
  * Mounts a file tree with FUSE, without a mount point that could be left behind. Three small programs take part:
  *
- * - The mounter mounts the device in a mount namespace of its own, and ends as soon as the holder has arrived.
- * - The holder has the tree as its working directory. That alone keeps the mount, and `/proc` leads restic there.
+ * - The mounter mounts the device in a private mount namespace, and ends as soon as the holder has entered the tree.
+ * - The holder has the tree as its working directory. That alone keeps the mount, and restic reaches it through
+ *   `/proc`.
  * - The relay copies the kernel's requests into a socket. Node could wait for the device only by blocking a thread.
  *
  * n3xd itself must never touch the tree: a call from its main thread would wait for its own answer.
@@ -20,7 +21,10 @@ import type { Restic } from './restic.ts';
 
 /** Prints the pid, and waits until n3xd closes the socket or dies. */
 const STAY = 'echo $$; read -r _ <&1';
-/** The newer system calls for mounts may ask the server, which cannot listen before the mount exists. */
+/**
+ * Forces the old mount(2) call. The newer system calls may query the FUSE server, which cannot listen before the mount
+ * exists.
+ */
 const MOUNT = `LIBMOUNT_FORCE_MOUNT2=always mount --internal-only --no-mtab --no-canonicalize -t fuse -o "$1" n3x "$0"`;
 const RELAY = ['setpriv', '--pdeathsig', 'KILL', 'dd', 'bs=64K', 'status=none'] as const;
 /** Time limit in ms for a program to get ready. */
@@ -45,7 +49,7 @@ export class TreeMount implements AsyncDisposable {
     });
   }
 
-  /** Rejects if this host cannot mount it. */
+  /** Mounts the tree. Rejects if this host cannot mount it. */
   static async of(tree: FileTree, restic: Restic): Promise<TreeMount> {
     const point = join(restic.host.directory, 'tree');
     await mkdir(point, { recursive: true, mode: 0o700 });
@@ -70,8 +74,8 @@ export class TreeMount implements AsyncDisposable {
   }
 
   /**
-   * Ends the mount, and fails all requests. Call it only when the reader has ended or got SIGKILL. A killed reader
-   * stays in the kernel until then, if it waits for an answer. Never rejects.
+   * Ends the mount, and fails all requests. Call it only when the reader has ended or got SIGKILL. A killed reader that
+   * waits for a reply stays stuck in the kernel until this is called. Never rejects.
    */
   close(): Promise<unknown> {
     this.#closed ??= Promise.allSettled([
@@ -95,7 +99,8 @@ export class TreeMount implements AsyncDisposable {
     const { fd } = this.#device;
     const mounter = await this.#ready(command, fd).catch(async (error: unknown) => {
       if (process.geteuid?.() !== 0 || !(await exists('/run/systemd/system'))) throw error;
-      // n3xd's own unit may not mount. systemd would expand variables in each word.
+      // The sandbox of n3xd's unit may forbid mounts, so retry in a separate unit. Escape each `$`, because systemd
+      // expands variables.
       const words = command.map((word) => word.replaceAll('$', '$$$$'));
       return this.#ready([...IN_UNIT, '--pipe', `--setenv=PATH=${toolEnvironment()['PATH']}`, '--', ...words], fd);
     });
@@ -110,17 +115,17 @@ export class TreeMount implements AsyncDisposable {
     ]);
     void holder.ended.then((error) => this.#failed.abort(error));
     this.path = `/proc/${holder.pid}/cwd`;
-    // Its namespace has a copy of each mount of the host, which would keep their devices busy.
+    // End the mounter. Its namespace has a copy of each mount of the host, which would keep their devices busy.
     mounter.child.stdout.destroy();
   }
 
-  /** `ended` has the error for an end that comes too early. */
+  /** Starts a helper program. When it exits, `ended` resolves with the error to report if that exit was premature. */
   #start(argv: readonly [string, ...string[]], input?: number) {
     const child = execReading(argv, input);
-    const said = new Tail(512);
-    child.stderr.on('data', (chunk: Buffer) => said.add(chunk));
+    const stderr = new Tail(512);
+    child.stderr.on('data', (chunk: Buffer) => stderr.add(chunk));
     const ended = once(child, 'close')
-      .then(([code, signal]) => said.text().trim() || `${argv[0]} has ended with ${signal ?? `code ${code}`}`, String)
+      .then(([code, signal]) => stderr.text().trim() || `${argv[0]} has ended with ${signal ?? `code ${code}`}`, String)
       .then((why) => new N3xError('N3X_DRIVER', `the mount through which restic reads has failed: ${why}`));
     this.#programs.push({ child, ended });
     return { child, ended };
@@ -143,12 +148,12 @@ export class TreeMount implements AsyncDisposable {
     }
   }
 
-  /** The kernel takes a reply without waiting. */
+  /** Writes a reply to the device. The write is synchronous, because the kernel accepts a reply without blocking. */
   #send(parts: readonly Buffer[]): void {
     try {
       if (this.#closed === undefined) writevSync(this.#device.fd, parts);
     } catch (error) {
-      // Nobody waits for this reply any more.
+      // ENOENT means that nobody waits for this reply any more.
       if (!hasCode(error, 'ENOENT')) this.#failed.abort(error);
     }
   }

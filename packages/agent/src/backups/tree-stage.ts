@@ -1,6 +1,7 @@
 /**
- * Writes a file tree into memory, for a host that cannot mount. A file that the parent snapshot has is only a hole with
- * the right size and time, so the caller must check that restic has read none of these.
+ * Writes a file tree to a folder in memory, called a stage, for a host that cannot mount with FUSE. A file that the
+ * parent snapshot has becomes only a hole with the right size and time, so the caller must check that restic has read
+ * none of these.
  */
 import { freemem } from 'node:os';
 import { basename, join } from 'node:path';
@@ -31,7 +32,10 @@ async function write(folder: TreeFolder, path: string): Promise<void> {
   }
 }
 
-/** Runs `read` with the path of the tree. Its name begins like that of `stage`. */
+/**
+ * Writes the tree to a temporary folder in memory, runs `read` with its path, and removes it. The folder's name begins
+ * with the base name of `stage`.
+ */
 export async function withStage<T>(tree: FileTree, stage: string, read: (path: string) => Promise<T>): Promise<T> {
   const path = await mkdtemp(join(MEMORY_DIRECTORY, `${basename(stage)}-`));
   try {

@@ -20,9 +20,12 @@ import { TreeMount } from './tree-mount.ts';
 import { stageBytes, withStage } from './tree-stage.ts';
 import { planWindows } from './window-plan.ts';
 
-/** restic's exit code for a snapshot that it has made although a file gave trouble. */
+/** restic's exit code for a snapshot that it has made although it could not read a file. */
 const INCOMPLETE = 3;
-/** Without this feature of restic 0.17, each folder has the number of the mount's device, which may differ next time. */
+/**
+ * A feature flag of restic 0.17. Without it, restic stores the mount's device number with each folder, and that number
+ * may differ next time.
+ */
 const NO_DEVICE_IDS = 'device-id-for-hardlinks';
 
 const summarySchema = z.object({
@@ -35,15 +38,15 @@ const summarySchema = z.object({
 /** One backup. */
 export interface Upload extends Source {
   readonly facts: BackupFacts;
-  /** The tag of its last snapshot. Default: that of a VM's backup. */
+  /** The tag of the final snapshot. Default: the tag of a VM's backup. */
   readonly tag?: string;
   /** Whether it must be in format 1. */
   readonly isForOldHosts?: boolean | undefined;
-  /** A path whose last name marks the stages of this host. */
+  /** A path whose base name becomes the prefix of this backup's staging folders. */
   readonly stage: string;
   /** Runs before the first write, when the repository is known to exist. */
   readonly prepare?: () => Promise<void>;
-  /** Is told how many bytes it will have read at its end. */
+  /** Receives the total number of bytes that the backup will read. */
   readonly expect?: (bytes: number) => void;
   /** For tests: the size of all steps, and whether to act like a host that cannot mount. */
   readonly stepBytes?: number;
@@ -70,13 +73,16 @@ async function canMount(restic: Restic): Promise<boolean> {
   }
 }
 
-/** The variables for `restic backup`. restic refuses a feature that it does not know. */
+/**
+ * Returns the environment variables for `restic backup`. It first asks for restic's features, because restic refuses an
+ * unknown one.
+ */
 async function variablesFor(restic: Restic): Promise<string[]> {
   const features = await restic.run(['features', '--no-lock']).catch((error: unknown) => {
     if (error instanceof ResticError) return undefined;
     throw error;
   });
-  // restic records this path, and its users group snapshots by it. A mount without a mount point has no other.
+  // restic records this path, and users group snapshots by it. A mount without a mount point has no other stable path.
   const path = 'PWD=/proc/self/cwd';
   return features?.stdout.includes(NO_DEVICE_IDS) ? [path, `RESTIC_FEATURES=${NO_DEVICE_IDS}`] : [path];
 }
@@ -122,6 +128,10 @@ class Uploader {
     }
   }
 
+  /**
+   * Runs `restic backup` on one tree, and returns its summary. If restic has skipped a file, or has not reused exactly
+   * the known files, this deletes the snapshot and throws `ParentLost`.
+   */
   async #store(tree: FileTree, tags: readonly string[], parentId: string | undefined) {
     const { restic, stage, manifest, facts } = this.#upload;
     const args = [
@@ -145,7 +155,10 @@ class Uploader {
     throw new ParentLost(restic.target.name);
   }
 
-  /** `env` enters the tree. Node would wait for that in its main thread, which must answer the kernel meanwhile. */
+  /**
+   * Returns the options that run restic in `path`. `env -C` changes the directory, because Node would wait for that in
+   * its main thread, which must answer the kernel meanwhile.
+   */
   #runIn(path: string): ResticRun {
     return { prefix: ['env', '-C', path, ...this.#variables], alsoFine: INCOMPLETE };
   }
@@ -163,8 +176,8 @@ class Uploader {
 }
 
 /**
- * Makes one backup. If the repository has lost data that it builds on, it stores everything again. It leaves no snapshot
- * with the tag of a backup when an image cannot be read.
+ * Makes one backup. If the repository has lost data that the backup builds on, everything is stored again. When an
+ * image cannot be read, no snapshot with the tag of a complete backup remains.
  */
 export async function upload(asked: Upload): Promise<Uploaded> {
   const { restic, manifest, isForOldHosts } = asked;

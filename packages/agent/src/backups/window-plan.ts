@@ -1,6 +1,7 @@
 /**
- * Writes a backup in format 2. A piece's time is its stamp, so restic reads a piece exactly when its stamp has risen.
- * Everything else in a folder stays the same, so restic stores only the folders with such a piece.
+ * Plans a backup in format 2. A piece's modification time encodes its stamp, so restic reads a piece exactly when its
+ * stamp has risen. Everything else in a folder stays the same, so restic stores only the folders with such a piece.
+ * `piece-list.ts` defines windows, pieces and stamps.
  */
 import { crc32 } from 'node:zlib';
 import { MANIFEST_FILE } from '@n3x/core/api/vm-archive';
@@ -32,7 +33,7 @@ export type Parent = Listed & { readonly id: string };
 
 type Vm = Omit<Source, 'restic'>;
 
-/** The folders of the volumes, with `filesOf` in the innermost ones. */
+/** Builds the nested folders for volume, group and GiB. `filesOf` supplies the files of the innermost ones. */
 function nested(folders: readonly number[], filesOf: (folder: number) => TreeFile[], depth = 0): TreeFolder[] {
   return Array.from(
     Map.groupBy(folders, (folder) => folderNames(folder)[depth] ?? ''),
@@ -48,7 +49,7 @@ interface Planned {
   readonly parentId: string | undefined;
   readonly list: PieceList;
   readonly due: DueWindows;
-  /** Of its steps, and of the whole backup. */
+  /** The content of `facts.json` for a step, and for the complete backup. */
   readonly facts: Readonly<Record<'step' | 'whole', Facts>>;
   readonly files: readonly ImageReader[];
   readonly images: readonly Image[];
@@ -58,7 +59,7 @@ class WindowPlan implements Plan {
   readonly parentId: string | undefined;
   readonly #source: Vm;
   readonly #planned: Planned;
-  /** The list of the last run. */
+  /** The list of pieces after the latest run. */
   #list: PieceList;
   /** The first window that no run has taken. */
   #from = 0;
@@ -91,7 +92,7 @@ class WindowPlan implements Plan {
         break;
       }
       const entry = before.get(window);
-      // This gives the list its final size.
+      // Create the window's record now, so that the list has its final size before restic reads the pieces.
       after.set(window, entry);
       taken.files += 1;
       taken.replaced += Number(entry.length > 0);
@@ -112,7 +113,8 @@ class WindowPlan implements Plan {
     };
     const filesOf = (folder: number) => Array.from({ length: FOLDER_PIECES }, (_, at) => fileOf(folder + at)).flat();
     const isWhole = to === Number.POSITIVE_INFINITY;
-    // n3xd may die before it has checked that restic read no hole of a stage. So such a step vouches for nothing.
+    // A staged step omits `source` and `base`, so that no later attempt trusts its pieces. n3xd may die before it has
+    // checked that restic read none of the stage's holes.
     const ofStep = stagedBytes === undefined ? facts.step : { volumes: facts.step.volumes, stamp: facts.step.stamp };
     const text = Buffer.from(JSON.stringify(isWhole ? facts.whole : ofStep));
     const manifest = manifestFile(this.#source.manifest, 2);
@@ -121,7 +123,7 @@ class WindowPlan implements Plan {
       return after.encode();
     });
     const root = folderWith('', [
-      // Whoever restores a step with plain restic must not take it for a backup.
+      // A step has no manifest, so that nobody who restores it with plain restic mistakes it for a backup.
       ...(isWhole ? [newFile(MANIFEST_FILE, manifest.length, () => manifest)] : []),
       folderWith('volumes', nested(after.folders(), filesOf)),
       folderWith(LIST_FOLDER, [newFile(FACTS_FILE, text.length, () => text), lastFile]),
@@ -134,7 +136,7 @@ class WindowPlan implements Plan {
     for (const file of this.#planned.files) await file[Symbol.asyncDispose]();
   }
 
-  /** Those that no run has taken. */
+  /** Yields the due windows that no run has taken yet. */
   *#dueWindows(): Generator<readonly [number, Due]> {
     const { due } = this.#planned;
     for (const folder of due.folders()) {
@@ -157,7 +159,7 @@ class WindowPlan implements Plan {
   }
 }
 
-/** Undefined if the repository has no such snapshot in this format. */
+/** Loads a restic snapshot to build on. Returns undefined if the repository has no such snapshot in format 2. */
 async function parentIn({ restic }: Source, id: string | undefined): Promise<Parent | undefined> {
   if (id === undefined) return undefined;
   try {
@@ -168,13 +170,13 @@ async function parentIn({ restic }: Source, id: string | undefined): Promise<Par
   }
 }
 
-/** The facts of the snapshot that the changes of the images would refer to, if this parent has them. */
+/** Returns the parent's `base`, but only if it names the snapshot that the images' changes would refer to. */
 function baseIn(parent: Parent | undefined, source: Vm): Facts['base'] {
   const base = parent?.facts.base;
   return base?.cluster === source.manifest.cluster && base.snapshot === source.parent?.base ? base : undefined;
 }
 
-/** Plans a backup. It goes on after the step of an earlier attempt, if there is one. */
+/** Plans a backup. It resumes after the step of an earlier attempt, if there is one. */
 export async function planWindows(source: Source, stepId: Promise<string | undefined>): Promise<Plan> {
   const [step, whole] = await Promise.all([
     stepId.then((id) => parentIn(source, id)),
@@ -183,13 +185,18 @@ export async function planWindows(source: Source, stepId: Promise<string | undef
   return await planAfter(source, step, whole);
 }
 
-/** The same, with the newest step and the earlier backup as far as the repository has them. */
+/**
+ * Like {@link planWindows}, given the newest step and the earlier complete backup. Each is undefined if the repository
+ * lacks it.
+ */
 export async function planAfter(source: Vm, step: Parent | undefined, whole: Parent | undefined): Promise<Plan> {
   const { cluster, atMs } = source.manifest;
   const { snapshot } = source;
-  // Without a base, an earlier backup saves no reading. Its folders are reused better when the stamps begin again.
+  // Prefer a parent with a usable base. Without one, the earlier backup saves no reading, and restic reuses its folders
+  // better if the stamps start again from 1.
   const based = [step, whole].find((one) => baseIn(one, source) !== undefined);
-  // After a volume has grown, the steps have no base. One of this snapshot still saves more than the earlier backup.
+  // After a volume has grown, the steps have no base. A step of this same snapshot still saves more than the earlier
+  // backup.
   const isOwnStep = step?.facts.source?.cluster === cluster && step.facts.source.snapshot === snapshot;
   const parent = isOwnStep ? step : (based ?? step);
   const base = baseIn(parent, source);
@@ -197,7 +204,7 @@ export async function planAfter(source: Vm, step: Parent | undefined, whole: Par
   const given = await source.images(base !== undefined);
   const volumes = given.map(({ bytes }) => bytes);
   const fits = (position: number): boolean => volumes[position] === parent?.facts.volumes[position];
-  // Once in each round of slices, it also looks for data where it has never seen any.
+  // Once in each round of slices, also look for data in windows that have never had any.
   const hasAllData = given.some(({ changes }, position) => changes !== undefined && (slices.has(0) || !fits(position)));
   const exact = hasAllData ? await source.images(false) : given;
   const images = exact.map((image, position) => ({
@@ -206,9 +213,9 @@ export async function planAfter(source: Vm, step: Parent | undefined, whole: Par
   }));
 
   const earlier = parent?.facts.source;
-  const goesOn = earlier?.cluster === cluster && earlier.snapshot === snapshot;
+  const isResuming = earlier?.cluster === cluster && earlier.snapshot === snapshot;
   const fitsAll = volumes.length === parent?.facts.volumes.length && volumes.every((_, position) => fits(position));
-  const stamp = (parent?.facts.stamp ?? 0) + (goesOn && fitsAll ? 0 : 1);
+  const stamp = (parent?.facts.stamp ?? 0) + (isResuming && fitsAll ? 0 : 1);
   const list = parent?.list.copy(fits) ?? new PieceList();
   const due = new DueWindows();
   const known = { stamp, baseStamp: base?.stamp ?? 0, slices, hasAllData };

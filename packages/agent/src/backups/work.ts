@@ -1,4 +1,4 @@
-/** What an action of the backup driver gets. */
+/** The context that the backup driver passes to each action. */
 
 import type { Duplex } from 'node:stream';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -23,10 +23,13 @@ export interface Work {
   stage(target: string): Promise<string>;
   /** Waits for the client of an export or import. */
   client(): Promise<Duplex>;
-  /** Adds to the progress. A check also says up to where it has read. Throws when the signal has aborted. */
+  /**
+   * Adds bytes to the progress. A verification also passes the position that it has reached. Throws when the signal has
+   * aborted.
+   */
   count(bytes: number, upTo?: Omit<Cursor, 'bytes'>): void;
-  /** Says how many bytes the action will have counted at its end. */
+  /** Reports the total number of bytes that the action will count. */
   expect(bytes: number): void;
-  /** For work that counts no bytes: this share of it is done, from 0 to 1. */
+  /** Reports progress as a share from 0 to 1, for work that counts no bytes. */
   reach(share: number): void;
 }

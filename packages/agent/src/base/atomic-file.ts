@@ -1,9 +1,13 @@
+/** Replaces files atomically, by writing a temporary file and renaming it. */
 import { basename, dirname, join } from 'node:path';
 import { type FileHandle, open, unlink } from './disk.ts';
 import { unlessCode, unlessMissing } from './files.ts';
 import { putInPlace, randomSibling, trustedEntry } from './guarded-files.ts';
 
-/** A new file next to `path`. Its name is fixed, so that crashes leave only one behind, unless that name is taken. */
+/**
+ * Creates a temporary file next to `path`. Its name is fixed, so that crashes leave only one behind. If that name is
+ * taken, a random one is used.
+ */
 async function createTemporary(path: string, mode: number): Promise<{ temporary: string; file: FileHandle }> {
   const usual = join(dirname(path), `.${basename(path)}.tmp`);
   const file = await unlessCode(open(usual, 'wx', mode), 'EEXIST');
@@ -13,7 +17,10 @@ async function createTemporary(path: string, mode: number): Promise<{ temporary:
   return { temporary, file: await open(temporary, 'wx', mode) };
 }
 
-/** Whether a crash may have left `path` during the replacement of a file that passes the test. */
+/**
+ * Whether `path` may be a temporary file that a crash left while a file was replaced. `isKnown` tests the path of the
+ * replaced file. A temporary file with a random name always counts.
+ */
 export function isTemporaryOf(path: string, isKnown: (path: string) => boolean): boolean {
   const name = /^\.(.+)\.tmp$/.exec(basename(path))?.[1];
   return name !== undefined && (/^[0-9a-f]{16}$/.test(name) || isKnown(join(dirname(path), name)));
@@ -36,7 +43,7 @@ export async function replaceFile(
     }
     await putInPlace(temporary, path);
   } catch (error) {
-    // The first error says more.
+    // Ignore a failed clean-up, because the original error explains more.
     await unlink(temporary).catch(() => undefined);
     throw error;
   }

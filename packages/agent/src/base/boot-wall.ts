@@ -18,7 +18,10 @@ export function bootedAtMs(): number {
   return Math.round(Date.now() - bootMs());
 }
 
-/** The wall time of this boot: the value in `path`, or else the current clock's, which is then stored there. */
+/**
+ * Returns the wall time of this boot as stored in `path`. If none is stored for this boot, it takes the time from the
+ * current clock and stores it.
+ */
 export async function keepBootWall(path: string, journal: JournalPort): Promise<number> {
   const boot = await bootId();
   const kept = await readKept(path);

@@ -30,7 +30,9 @@ export class Clients {
     return pipe;
   }
 
-  /** Waits for the request of a job. The pipe breaks with the signal. */
+  /**
+   * Waits for a request to attach to the job, and returns their pipe. Aborting `signal` destroys an unfinished pipe.
+   */
   async wait(job: string, signal: AbortSignal): Promise<PassThrough> {
     for (const dueMs = performance.now() + CLIENT_MS; performance.now() < dueMs; ) {
       signal.throwIfAborted();

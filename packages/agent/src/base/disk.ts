@@ -1,7 +1,7 @@
 /**
- * The functions of `node:fs/promises`, with a limit for each disk. Node runs them in a few threads, which Raft's log and
- * the fencing watchdog need too. A call into a dead disk or file server keeps its thread, so without the limit one
- * hanging pool would cost the host its lease.
+ * Wraps the functions of `node:fs/promises` with a limit on concurrent calls for each disk. Node runs them in a small
+ * thread pool, which Raft's log and the fencing watchdog need too. A call into a dead disk or file server blocks its
+ * thread, so without the limit one hanging storage pool would cost the host its lease.
  */
 
 import fs, { type FileHandle } from 'node:fs/promises';
@@ -41,7 +41,10 @@ interface Disk {
 /** By directory, with a final slash. */
 const disks = new Map<string, Disk>();
 
-/** From now on, the paths in this directory count as a disk that may hang. The innermost such directory decides. */
+/**
+ * Registers a directory as a disk that may hang, with its own limit. If such directories are nested, the innermost one
+ * applies.
+ */
 export function separateDisk(directory: string): void {
   const key = join(directory, '/');
   if (!disks.has(key)) disks.set(key, { slots: new Slots(CALLS_MAX), short: new Set() });
@@ -129,8 +132,9 @@ export function openTree(path: string): Promise<TreeEntry> {
 }
 
 /**
- * Like Node's `rm`, which would use all threads, and empty mounted file systems. This one keeps mount points and subvolumes,
- * also `path` itself, and then rejects with `EBUSY`. Use `recursive` only where nobody else puts files; else see `set-aside.ts`.
+ * Like Node's `rm`, which would occupy all threads and also empty mounted file systems. This version keeps mount points
+ * and subvolumes, even at `path` itself, and then rejects with `EBUSY`. Use `recursive` only where nobody else puts
+ * files. Otherwise see `set-aside.ts`.
  */
 export async function rm(path: string, options: { recursive?: boolean; force?: boolean } = {}): Promise<void> {
   try {

@@ -11,7 +11,7 @@ import type { Socket } from 'node:net';
 import { constants, setPriority } from 'node:os';
 import type { Readable, Writable } from 'node:stream';
 import { hasCode } from './files.ts';
-import { covering } from './inherited-files.ts';
+import { maskInherited } from './inherited-files.ts';
 
 /** How a program is run. */
 export interface RunOptions {
@@ -40,7 +40,7 @@ export interface RunOptions {
   readonly user?: { readonly uid: number; readonly gid: number };
   /** When memory runs out, the kernel ends this program and its children before any other. */
   readonly isExpendable?: boolean;
-  /** It gets the lowest priority for the processor. Linux derives the priority for the disk from that. */
+  /** Gives the program the lowest CPU priority. Linux derives its I/O priority from that. */
   readonly isBackground?: boolean;
 }
 
@@ -60,7 +60,7 @@ export interface RunResult {
 /** Runs programs. Tests may substitute their own. */
 export type Exec = (argv: readonly [string, ...string[]], options: RunOptions) => Promise<RunResult>;
 
-/** Runs a program outside the sandbox of n3xd. */
+/** A command prefix that runs a program in its own systemd unit, outside the sandbox of n3xd. */
 export const IN_UNIT = ['systemd-run', '--quiet', '--collect', '--no-ask-password'] as const;
 
 const KEEP_BYTES = 1_048_576;
@@ -116,7 +116,11 @@ export const exec: Exec = (argv, options) => {
     const child = spawn(command, args, {
       cwd: options.cwd,
       env: options.env ?? childEnvironment(),
-      stdio: covering([options.stdin === 'open' || options.input !== undefined ? 'pipe' : 'ignore', 'pipe', 'pipe']),
+      stdio: maskInherited([
+        options.stdin === 'open' || options.input !== undefined ? 'pipe' : 'ignore',
+        'pipe',
+        'pipe',
+      ]),
       // A separate group, so that the whole group can be ended.
       detached: true,
       ...(options.user === undefined ? {} : options.user),
@@ -224,12 +228,15 @@ export async function execUnlessRefused(
   return { child, refusal: refusal.text().trim() };
 }
 
-/** Starts a program that outlives the daemon. It has `socket` as descriptor 3, and its input ends with the daemon. */
+/**
+ * Starts a program that outlives the daemon. It gets `socket` as descriptor 3, and its standard input closes when the
+ * daemon ends.
+ */
 export function execSharing(argv: readonly [string, ...string[]], socket: Socket): Promise<ChildProcess> {
   const [command, ...args] = argv;
   const child = spawn(command, args, {
     env: toolEnvironment(),
-    stdio: covering(['pipe', 'ignore', 'ignore', socket]),
+    stdio: maskInherited(['pipe', 'ignore', 'ignore', socket]),
     detached: true,
   });
   // Node stops reading from a socket that it has passed on.
@@ -246,7 +253,7 @@ function spawnDetached(
   return spawn(command, args, {
     cwd: options.cwd,
     env: options.env,
-    stdio: covering(stdio),
+    stdio: maskInherited(stdio),
     detached: true,
     ...(options.user === undefined ? {} : options.user),
   });
@@ -267,7 +274,7 @@ function untilSpawned(child: ChildProcess): Promise<ChildProcess> {
 /** Starts a program with its input and output connected to the caller. It ends with the caller's streams. */
 export function execPiped(argv: readonly [string, ...string[]]): ChildProcessWithoutNullStreams {
   const [command, ...args] = argv;
-  const stdio = covering(['pipe', 'pipe', 'pipe']);
+  const stdio = maskInherited(['pipe', 'pipe', 'pipe']);
   return spawn(command, args, { env: childEnvironment(), stdio }) as ChildProcessWithoutNullStreams;
 }
 
@@ -277,7 +284,7 @@ export type Reading = ChildProcessByStdio<null, Readable, Readable>;
 /** Starts a tool with a descriptor as its input. Its output is a socket, which closes at the latest when the daemon ends. */
 export function execReading(argv: readonly [string, ...string[]], input: number | undefined): Reading {
   const [command, ...args] = argv;
-  const stdio = covering<number | 'ignore' | 'pipe'>([input ?? 'ignore', 'pipe', 'pipe']);
+  const stdio = maskInherited<number | 'ignore' | 'pipe'>([input ?? 'ignore', 'pipe', 'pipe']);
   return spawn(command, args, { cwd: '/', env: toolEnvironment(), stdio, detached: true }) as Reading;
 }
 

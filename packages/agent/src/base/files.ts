@@ -1,4 +1,4 @@
-/** Tests for the errors of system calls, and small file operations that all of n3xd uses. */
+/** Predicates for the errors of system calls, and small file operations that all of n3xd uses. */
 
 import type { z } from 'zod';
 import { lstat, readdir, readFile } from './disk.ts';

@@ -1,7 +1,8 @@
 /**
- * Files in directories that the VMs' user can write (docs/internals/decisions/guarded-directories.md). Such a directory belongs to
- * root and is sticky, so that user cannot replace an entry of root. It can still take any free name. So these functions
- * follow no link, wait for no FIFO, and check the open file instead of its path.
+ * Safe access to files in directories that the VMs' user can write (docs/internals/decisions/guarded-directories.md).
+ * Such a directory belongs to root and is sticky, so that user cannot replace root's entries. But it can still create
+ * an entry under any free name, which is called *planted*. So these functions follow no link, wait for no FIFO, and
+ * check the open file instead of its path.
  */
 import { randomBytes } from 'node:crypto';
 import type { Stats } from 'node:fs';
@@ -24,7 +25,7 @@ import { FileRefused } from './failure.ts';
 import { hasCode, unlessCode, unlessMissing } from './files.ts';
 import type { Owner } from './owner.ts';
 
-/** The bit of a directory in which users can remove and rename only their own entries: inode(7). */
+/** The sticky bit. In such a directory, users can remove and rename only their own entries: inode(7). */
 export const STICKY = 0o1000;
 const OTHERS_WRITE = 0o022;
 /** Maximum size in bytes of a text that another user may have written. */
@@ -53,16 +54,20 @@ export async function trustedEntry(path: string): Promise<Stats | undefined> {
   return entry === undefined || (await isPlanted(path, entry)) ? undefined : entry;
 }
 
-/** If the VMs' user can write to a directory as its owner or by its group, lets it only read. Ignores a missing one. */
+/**
+ * Makes a directory read-only for the VMs' user (`owner`), if that user can write to it as its owner or through its
+ * group. Ignores a missing directory.
+ */
 export async function closeDirectory(path: string, owner: Owner | undefined): Promise<void> {
   if (owner === undefined) return;
   const found = await unlessMissing(stat(path));
   if (found === undefined) return;
   const isOwner = found.uid === owner.uid;
   if (!isOwner && (found.gid !== owner.gid || (found.mode & 0o020) === 0)) return;
-  // Without the setgid bit, which `RestrictSUIDSGID` in n3xd's unit refuses even where it is already set.
+  // The mode omits the setgid bit, which `RestrictSUIDSGID` in n3xd's unit refuses even where it is already set.
   const mode = (found.mode & 0o1777 & ~OTHERS_WRITE) | 0o050;
-  // Before, so that a crash locks no VM out. Afterwards, because the former owner may have changed it in between.
+  // Set the mode before `chown`, so that a crash locks no VM out. Set it again afterwards, because the former owner may
+  // have changed it in between.
   await chmod(path, mode);
   if (isOwner) await chown(path, process.geteuid?.() ?? 0, owner.gid);
   await chmod(path, mode);
@@ -94,7 +99,10 @@ export async function openRegular(path: string, flags = constants.O_RDONLY): Pro
   }
 }
 
-/** The same for reading in the Nix store, where links are normal and every user can add some. Opens no device or FIFO. */
+/**
+ * Like {@link openRegular}, for reading in the Nix store. It follows links, which are normal there, but opens no device
+ * or FIFO, because every user can add links.
+ */
 export async function openStored(path: string): Promise<RegularFile> {
   await using place = await unlessCode(open(path, O_PATH), 'ELOOP', 'ENAMETOOLONG');
   const stats = await place?.stat();
@@ -110,7 +118,7 @@ export async function readPart({ file, stats }: RegularFile, offset: number, len
   return buffer.subarray(0, bytesRead);
 }
 
-/** The first MiB of a text in the Nix store. Empty when there is no regular file. */
+/** Reads the first MiB of a text file in the Nix store. Returns an empty string if the path is not a regular file. */
 export async function readStored(path: string): Promise<string> {
   await using opened = await unlessRefused(unlessMissing(openStored(path)));
   return opened === undefined ? '' : (await readPart(opened, 0, TEXT_BYTES_MAX)).toString();
@@ -148,7 +156,10 @@ export async function discard(path: string): Promise<void> {
   }
 }
 
-/** Renames a file or link, also over a planted directory. Rejects with `FileRefused` if that comes back. */
+/**
+ * Renames a file or link, even over a planted directory. Rejects with `FileRefused` if that directory keeps coming
+ * back.
+ */
 export async function putInPlace(from: string, path: string): Promise<void> {
   for (let attempt = 0; attempt < 3; attempt++) {
     try {
@@ -173,7 +184,10 @@ export async function replaceLink(path: string, target: string): Promise<void> {
   }
 }
 
-/** Ensures a directory that n3xd has made, and may have lent to the user `lentTo`. Its parent must exist. */
+/**
+ * Ensures that `path` is a directory made by n3xd, and replaces a planted entry. A directory that n3xd has handed to
+ * the user `lentTo` is accepted too. Its parent must exist.
+ */
 export async function makeOwnDirectory(path: string, lentTo?: number): Promise<void> {
   const isThere = async (): Promise<boolean> => {
     const found = await unlessMissing(lstat(path));

@@ -1,4 +1,4 @@
-/** Requests to the servers of users, with the host's certificate authorities and its proxy. */
+/** Sends HTTP requests to servers that users name, with the host's certificate authorities (CAs) and its proxy. */
 import http, { type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import type { LookupFunction } from 'node:net';
@@ -30,7 +30,7 @@ export interface Outgoing {
   readonly method: 'GET' | 'POST' | 'DELETE';
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: string;
-  /** The only authorities to trust, in PEM. */
+  /** The only CAs to trust, in PEM. */
   readonly ca: string | undefined;
   /** Resolves names. It may refuse one with a `DriverFailure`, with which the request then rejects. */
   readonly lookup?: LookupFunction;
@@ -39,14 +39,16 @@ export interface Outgoing {
   readonly proxyMs: number;
 }
 
-/** Node 20 knows only the authorities that it brings. */
+/**
+ * Returns the system's CAs together with Node's own. Returns undefined on Node 20, which knows only its bundled CAs.
+ */
 function authorities(): string[] | undefined {
   return 'getCACertificates' in tls ? [...tls.getCACertificates('system'), ...tls.getCACertificates()] : undefined;
 }
 
 /**
- * Resolves with the answer, which the caller must read or destroy. It follows no redirect. Rejects with one line that has
- * no part of a URL.
+ * Sends a request, and resolves with the answer, which the caller must read or destroy. It follows no redirect. Rejects
+ * with a one-line message that contains no part of a URL.
  */
 export async function sendRequest(url: URL, { body, ca, proxyMs, ...options }: Outgoing): Promise<IncomingMessage> {
   const proxyEnv = LOOPBACK.test(url.hostname) ? {} : process.env;

@@ -1,4 +1,4 @@
-/** File systems whose files are gone after a reboot. */
+/** Detects file systems in memory, whose files are gone after a reboot. */
 import { statfs } from './disk.ts';
 import { unlessMissing } from './files.ts';
 

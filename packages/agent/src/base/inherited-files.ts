@@ -14,7 +14,7 @@ let devNull: number | undefined;
 
 function isInherited(fd: number): boolean {
   try {
-    // Most descriptors are sockets, and this question is the cheaper one.
+    // Most descriptors are sockets, and `fstat` is cheaper than reading `fdinfo`.
     if (!fstatSync(fd).isFile()) return false;
     const flags = /^flags:\s*(\d+)$/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, 'latin1'))?.[1] ?? '0';
     return (Number.parseInt(flags, 8) & O_CLOEXEC) === 0;
@@ -25,8 +25,8 @@ function isInherited(fd: number): boolean {
   }
 }
 
-/** `stdio` for `spawn`, with further entries that cover the files which a child would inherit. */
-export function covering<const Entry>(stdio: readonly Entry[]): (Entry | number | 'ignore')[] {
+/** Extends `stdio` for `spawn`, so that the child gets `/dev/null` in place of each file that it would inherit. */
+export function maskInherited<const Entry>(stdio: readonly Entry[]): (Entry | number | 'ignore')[] {
   const all: (Entry | number | 'ignore')[] = [...stdio];
   try {
     for (const fd of readdirSync('/proc/self/fd').map(Number)) {
@@ -36,7 +36,7 @@ export function covering<const Entry>(stdio: readonly Entry[]): (Entry | number 
       all[fd] = devNull;
     }
   } catch (error) {
-    // Without a free descriptor the start fails too, and reports that as usual.
+    // Without a free descriptor, `spawn` fails too, and reports that as usual.
     if (!hasCode(error, 'EMFILE', 'ENFILE')) throw error;
   }
   return all;

@@ -1,4 +1,7 @@
-/** Shell scripts passed as an argument. Their files may have disappeared with their package when they are needed. */
+/**
+ * Passes shell scripts as the argument of `sh -c`. By the time that a script is needed, its file may have disappeared
+ * with its package.
+ */
 import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';

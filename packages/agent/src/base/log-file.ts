@@ -13,7 +13,10 @@ export const CONSOLE_LOG_LIMIT = 4 * 1_048_576;
 /** Maximum number of bytes that a rotation copies. A sparse file can have any size. */
 const COPY_BYTES_MAX = 4 * CONSOLE_LOG_LIMIT;
 
-/** Undefined when it is missing. Rejects with `FileRefused` for a link of either kind, a FIFO and the like. */
+/**
+ * Opens a log. Returns undefined when it is missing. Rejects with `FileRefused` for a symbolic or hard link, a FIFO and
+ * the like.
+ */
 async function openLog(path: string, flags?: number): Promise<RegularFile | undefined> {
   const log = await unlessMissing(openRegular(path, flags));
   if (log === undefined || log.stats.nlink <= 1) return log;

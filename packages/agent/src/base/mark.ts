@@ -1,6 +1,7 @@
 /**
- * `n3x-host.json`, next to everything that n3x creates on a disk, names the cluster and host that created it. It is a
- * separate file, so that builds without it read the rest as before.
+ * Reads and writes marks. A mark is the file `n3x-host.json` next to everything that n3x creates on a disk, and names
+ * the cluster and host that created it. It is a separate file, so that versions of n3x without marks can still read the
+ * rest.
  */
 
 import { join } from 'node:path';

@@ -12,12 +12,12 @@ export interface Mount {
   readonly options: readonly string[];
   readonly type: string;
   readonly source: string;
-  /** The number of the file system, and the folder in it that is mounted. */
+  /** The device number of the file system, and the folder in it that is mounted. */
   readonly device: string;
   readonly root: string;
 }
 
-/** Both lists of mounts escape white space and backslashes. */
+/** Decodes the octal escapes that mountinfo and fstab use for white space and backslashes. */
 function unescaped(field = ''): string {
   return field.replace(/\\([0-7]{3})/g, (_escape, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
 }
@@ -47,8 +47,8 @@ export async function configuredMounts(): Promise<string[]> {
 }
 
 /**
- * The mount points at or below `path`, with bind mounts and mounted files. Each is listed once, and after those above it.
- * All begin with `path`, even if that leads through a symbolic link. Empty when `path` does not exist.
+ * Returns the mount points at or below `path`, including bind mounts and mounted files. Each is listed once, and after
+ * its parents. All begin with `path`, even if it leads through a symbolic link. Empty when `path` does not exist.
  */
 export async function mountPointsIn(path: string): Promise<string[]> {
   const real = await unlessMissing(realpath(path));
@@ -59,24 +59,27 @@ export async function mountPointsIn(path: string): Promise<string[]> {
   return [...new Set(found)].sort().map((point) => join(path, point.slice(real.length)));
 }
 
-function holderOf(mounts: readonly Mount[], realPath: string): Mount | undefined {
+function containingMount(mounts: readonly Mount[], realPath: string): Mount | undefined {
   return mounts
     .filter(({ point }) => isBelow(realPath, point))
     .sort((a, b) => a.point.length - b.point.length)
     .at(-1);
 }
 
-/** The mount that has `path`, which must exist. */
+/** The mount that contains `path`, which must exist. */
 export async function mountOf(path: string): Promise<Mount | undefined> {
-  return holderOf(await listMounts(), await realpath(path));
+  return containingMount(await listMounts(), await realpath(path));
 }
 
-/** A bind mount elsewhere that shows `path`, or a part of it. It would keep showing these files after they have been replaced. */
+/**
+ * Finds a bind mount elsewhere that shows `path`, or a part of it. Such a mount would keep showing the old files after
+ * they have been replaced.
+ */
 export async function bindMountOf(path: string): Promise<string | undefined> {
   const real = await unlessMissing(realpath(path));
   if (real === undefined) return undefined;
   const mounts = await listMounts();
-  const own = holderOf(mounts, real);
+  const own = containingMount(mounts, real);
   if (own === undefined) return undefined;
   const folder = join(own.root, relative(own.point, real));
   return mounts.find(

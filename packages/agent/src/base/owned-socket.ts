@@ -1,4 +1,4 @@
-/** Connects root to a socket of a VM's process. */
+/** Lets n3xd, which runs as root, connect safely to a Unix socket of a VM's process. */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { constants, O_PATH, open } from './disk.ts';
@@ -12,8 +12,9 @@ export interface ProcessSocket {
 }
 
 /**
- * The process controls the whole path, and must not lead root to another user's socket, such as n3xd's. So this checks the
- * open file, and connects through its descriptor. The signal ends the connection. Rejects with `FileRefused` or a system error.
+ * Connects to a socket after checking that it belongs to the process's user. The process controls the whole path, and
+ * must not lead root to another user's socket, such as n3xd's. So this checks the open file, and connects through its
+ * descriptor. The signal ends the connection. Rejects with `FileRefused` or a system error.
  */
 export async function connectOwned({ path, pid }: ProcessSocket, signal?: AbortSignal): Promise<Socket> {
   const { uid } = await userOf(pid);

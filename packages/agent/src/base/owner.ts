@@ -21,7 +21,10 @@ export async function findOwner(): Promise<Owner | undefined> {
   return uid === undefined || gid === undefined ? undefined : { uid, gid };
 }
 
-/** The real user and group of a process. The owner of `/proc/PID` would not do: a process can make that root. */
+/**
+ * The real user and group of a process. The owner of `/proc/PID` is not reliable, because a process can make it appear
+ * as root.
+ */
 export async function userOf(pid: number): Promise<Owner> {
   const status = await readFile(`/proc/${pid}/status`, 'utf8');
   return { uid: Number(/^Uid:\t(\d+)/m.exec(status)?.[1]), gid: Number(/^Gid:\t(\d+)/m.exec(status)?.[1]) };

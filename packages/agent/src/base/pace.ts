@@ -1,10 +1,10 @@
 /** Limits the speed of transfers. */
 
-/** A limit on bytes per second, shared by all users. Unused capacity does not accumulate. */
+/** A limit on bytes per second, shared by all callers. Unused capacity does not accumulate. */
 export class Pace {
   #bytesPerSecond: number;
   #freeAtMs = 0;
-  /** All bytes that were let through, or wait for that. */
+  /** Total bytes that have passed or are waiting to pass. */
   passedBytes = 0;
 
   /** 0 means no limit. */

@@ -1,6 +1,7 @@
 /**
  * Checks whether a process is still the expected one. A pid alone is not enough, since another process may have it by
- * now. Source of the fields: proc_pid_stat(5), proc_pid_environ(5).
+ * now. So this also compares the start time and the mark: an environment variable with the id of the VM's run. Source
+ * of the fields: proc_pid_stat(5), proc_pid_environ(5).
  */
 
 import { readdir, readFile, readlink } from './disk.ts';
@@ -32,7 +33,7 @@ export async function readBootId(): Promise<string> {
   return (await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim();
 }
 
-/** The process with this pid. Undefined when it does not exist, or only a zombie. */
+/** Reads the process with this pid. Returns undefined when it does not exist, or is a zombie. */
 export async function readProcess(pid: number): Promise<ProcessStat | undefined> {
   const text = await readProc(`/proc/${pid}/stat`);
   if (text === undefined) return undefined;
@@ -54,8 +55,8 @@ export interface ExpectedProcess {
 }
 
 /**
- * Whether the expected process still runs: the same boot, pid and start time, and, if its environment is readable, the
- * same mark.
+ * Whether the expected process still runs: it has the same boot, pid, start time and mark. If it is unmarked or its
+ * environment is unreadable, its working directory is compared with `directory` instead, where that is readable.
  */
 export async function isSameProcess(expected: ExpectedProcess, bootId: string, directory: string): Promise<boolean> {
   const { pid } = expected;
@@ -88,7 +89,7 @@ export async function findMarkedProcess(
 }
 
 /** Whether a process has this variable in its environment, if that is readable. */
-export async function carries(pid: number, variable: string, id: string): Promise<boolean> {
+export async function hasVariable(pid: number, variable: string, id: string): Promise<boolean> {
   return hasMark((await readProc(`/proc/${pid}/environ`)) ?? '', variable, id);
 }
 

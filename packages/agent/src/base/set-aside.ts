@@ -1,6 +1,6 @@
 /**
- * Clears a directory that others write to as well. n3x deletes its own files there, and renames the rest to
- * `.OWNER@DATE-TIME.kept`. Mounted file systems stay where they are. Nothing is copied, and no file is written.
+ * Clears a directory that others write to as well. n3x deletes its own files there, and sets the rest aside by renaming
+ * it to `.OWNER@DATE-TIME.kept`. Mounted file systems stay where they are. Nothing is copied, and no file is written.
  */
 import { basename, dirname, join, relative } from 'node:path';
 import { syncDirectory } from './atomic-file.ts';
@@ -22,7 +22,10 @@ export interface Clearing {
   readonly keepIn: string;
   /** Whether n3x made a file. `path` is relative to the directory. */
   readonly isOwn: (path: string, file: TreeEntry) => boolean | Promise<boolean>;
-  /** The files that make it n3x's directory. They go last, in this order, so that a removal is repeated after a crash. */
+  /**
+   * The records: the files that identify the directory as n3x's. They are deleted last, in this order, so that a
+   * removal is repeated after a crash.
+   */
   readonly records: readonly string[];
   /** Relative paths that are deleted, whoever made them. `.` is everything. */
   readonly discard?: readonly string[];
@@ -58,7 +61,7 @@ async function* contents(directory: TreeEntry, records: readonly string[]): Asyn
   }
 }
 
-/** Whether a directory has only what {@link clearDirectory} leaves in place, and perhaps these files. */
+/** Whether a directory has nothing but its `records` and what {@link clearDirectory} leaves in place. */
 async function isVacant(directory: TreeEntry, records: readonly string[]): Promise<boolean> {
   for await (const entry of contents(directory, records)) {
     if (!(await hasOnly(entry, ({ kind }) => kind === 'mount'))) return false;
@@ -74,6 +77,7 @@ async function discardIn(entry: TreeEntry, paths: readonly string[]): Promise<vo
   }
 }
 
+/** Deletes the `discard` paths, and each entry that has only n3x's own files. */
 async function deleteOwn(directory: TreeEntry, { isOwn, records, discard: givenUp = [] }: Clearing): Promise<void> {
   const inside = givenUp.filter((path) => path !== '' && !path.startsWith('/') && !path.split('/').includes('..'));
   const paths = inside.map((path) => join(directory.path, path, '/'));
@@ -118,7 +122,10 @@ async function moveWhole(path: string, { keepIn, owner }: Clearing): Promise<str
   return kept;
 }
 
-/** Sets one entry of a directory aside. `entry` is relative to it, and has no mount point. Rejects with a system error. */
+/**
+ * Sets one entry of a directory aside. `entry` is a path relative to the directory, and must contain no mount point.
+ * Rejects with a system error.
+ */
 export async function setEntryAside(directory: string, entry: string, owner: string): Promise<void> {
   const isMount = (await mountPointsIn(directory)).includes(directory);
   const isSeparate = isMount || (await lstat(`${directory}/.`)).dev !== (await lstat(`${dirname(directory)}/.`)).dev;
@@ -143,8 +150,9 @@ async function deleteRecords(path: string, { records }: Clearing): Promise<void>
 }
 
 /**
- * Clears a directory, and removes it unless it is or has a mount point. Returns the path of what was set aside. A link in
- * its place is set aside itself. May be repeated after a crash. Rejects with a system error, and has then lost no data.
+ * Clears a directory, and removes it unless it is or has a mount point. Returns the path of what was set aside. If
+ * `path` is a link, the link itself is set aside. May be repeated after a crash. Rejects with a system error, in which
+ * case no data is lost.
  */
 export async function clearDirectory(path: string, clearing: Clearing): Promise<string | undefined> {
   const found = await unlessMissing(lstat(path));
@@ -165,6 +173,7 @@ export async function clearDirectory(path: string, clearing: Clearing): Promise<
   return undefined;
 }
 
+/** Clears a directory that is or has a mount point. The mounts stay, and everything else is set aside. */
 async function clearAround(directory: TreeEntry, mounts: string[], clearing: Clearing): Promise<string | undefined> {
   const { path, stats } = directory;
   const { keepIn, owner, records } = clearing;
@@ -188,12 +197,12 @@ async function clearAround(directory: TreeEntry, mounts: string[], clearing: Cle
   return kept;
 }
 
-/** The data that was set aside in a directory, also inside those of its entries that are or have mount points. */
+/** Lists the data that was set aside in a directory. It also looks inside the entries that are or have mount points. */
 export async function setAsideIn(directory: string): Promise<SetAside[]> {
   const mounts = await mountPointsIn(directory);
   const entries = new Set(['', ...mounts.map((mount) => relative(directory, mount).split('/')[0] ?? '')]);
   const found: SetAside[] = [];
-  // Those with a dot are pools, which have their own list.
+  // Entries that begin with a dot are pools, which are listed separately.
   for (const entry of [...entries].filter((one) => !one.startsWith('.'))) {
     for (const file of await namesIn(join(directory, entry))) {
       const one = asSetAside(join(directory, entry, file));

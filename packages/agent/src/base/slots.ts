@@ -13,7 +13,7 @@ export class Slots {
   async run<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     signal?.throwIfAborted();
     if (this.#free > 0) this.#free -= 1;
-    else await this.#turn(signal);
+    else await this.#waitForSlot(signal);
     try {
       return await work();
     } finally {
@@ -23,7 +23,10 @@ export class Slots {
     }
   }
 
-  /** Like {@link run}. But after `afterMs`, the work changes to a slot of `slow` as soon as one is free, and makes way. */
+  /**
+   * Like {@link run}, but work that takes longer than `afterMs` moves to a slot of `slow` as soon as one is free. That
+   * frees its slot here for other work.
+   */
   runOrMakeWay<T>(work: () => Promise<T>, slow: Slots, afterMs: number, signal?: AbortSignal): Promise<T> {
     return new Promise((resolve, reject) => {
       this.run(async () => {
@@ -42,7 +45,7 @@ export class Slots {
     });
   }
 
-  #turn(signal: AbortSignal | undefined): Promise<void> {
+  #waitForSlot(signal: AbortSignal | undefined): Promise<void> {
     return new Promise((resolve, reject) => {
       const leave = (): void => {
         this.#waiting.delete(turn);

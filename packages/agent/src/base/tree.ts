@@ -5,7 +5,7 @@
 import { constants, promises as fs, readFileSync, type Stats } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 
-/** Opens any kind of file without using it (open(2)). Node has no name for it. */
+/** The flag of open(2) that opens any kind of file without accessing its content. Node has no constant for it. */
 export const O_PATH = 0o10000000;
 
 /** Maximum number of levels that a walk enters. Each holds a descriptor. */
@@ -35,7 +35,10 @@ interface Opened {
   readonly stats: Stats | undefined;
 }
 
-/** Unlike the device number, this also differs for a bind mount: proc_pid_fdinfo(5). No disk is asked. */
+/**
+ * Returns the id of the mount that has an open file: proc_pid_fdinfo(5). Unlike the device number, it also differs for
+ * a bind mount. Reading it touches no disk.
+ */
 function mountIdOf({ fd }: fs.FileHandle): string {
   const id = /^mnt_id:\s*(\d+)$/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, 'utf8'))?.[1];
   if (id === undefined) throw new Error('the kernel does not report the mount of a file');
@@ -55,7 +58,7 @@ async function openEntry(call: DiskCall, path: string, address: Buffer, parent?:
   const handle = await call(() => fs.open(address, flags));
   try {
     const mountId = mountIdOf(handle);
-    // A mounted file server may be dead, so it is not asked.
+    // Do not `stat` a mount point, because its file server may be dead.
     const isMount = parent !== undefined && mountId !== parent.mountId;
     const stats = isMount ? undefined : await call(() => handle.stat());
     const depth = parent === undefined ? 0 : parent.depth + 1;
@@ -122,7 +125,10 @@ export class TreeEntry implements AsyncDisposable {
     return opened && new TreeEntry(opened);
   }
 
-  /** The entries of a `directory`; none for other kinds. Each is open until the next one. */
+  /**
+   * Yields the entries of a `directory`, and none for other kinds. Each entry stays open only until the next one is
+   * requested.
+   */
   async *children(): AsyncGenerator<TreeEntry> {
     if (this.kind !== 'directory') return;
     for (const name of (await this.#call(() => fs.readdir(this.#inside(''), 'buffer'))) ?? []) {
@@ -136,26 +142,31 @@ export class TreeEntry implements AsyncDisposable {
     return this.stats?.isSymbolicLink() ? await this.#call(() => fs.readlink(this.#opened.address)) : undefined;
   }
 
-  /** Moves it into another directory of its file system, which must not have its name yet. */
+  /**
+   * Moves the entry into another directory on the same file system. That directory must not have an entry of this name
+   * yet.
+   */
   async moveInto(directory: string): Promise<void> {
     const { address, call } = this.#opened;
     const to = Buffer.concat([Buffer.from(directory), address.subarray(address.lastIndexOf('/'))]);
     await call(() => fs.rename(address, to));
   }
 
-  /** Removes it with its contents. Rejects with `EBUSY` if a part has stayed because no walk enters it. */
+  /**
+   * Removes the entry with its contents. Rejects with `EBUSY` if a mount, a subvolume or a too deep directory remains.
+   */
   async remove(): Promise<void> {
     const refusal = await this.removeReachable();
     if (refusal !== undefined) throw Object.assign(new Error(refusal), { code: 'EBUSY' });
   }
 
-  /** Removes all of it that a walk reaches. If a part stays, returns why, in one line. */
+  /** Removes everything of the entry that a walk can reach. If a part remains, returns the reason in one line. */
   async removeReachable(): Promise<string | undefined> {
     let refusal = this.refusal();
     for await (const child of this.children()) refusal = (await child.removeReachable()) ?? refusal;
     if (refusal !== undefined) return refusal;
     const { address, kind } = this.#opened;
-    // NFS would keep a file that is still open under another name.
+    // Close the entry first, because NFS would keep an open file under another name.
     await this[Symbol.asyncDispose]();
     await this.#call(() => (kind === 'file' ? fs.unlink(address) : fs.rmdir(address)));
     return undefined;

@@ -1,4 +1,4 @@
-/** Waits that end: after a time, at a signal, or at a deadline. */
+/** Helpers for bounded waits: an abortable pause, and a deadline for a promise. */
 import { N3xError } from '@n3x/core/base/errors';
 
 /** Waits for `ms`, or until the signal fires. */

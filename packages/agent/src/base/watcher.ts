@@ -1,4 +1,7 @@
-/** The one way in which a driver observes its host: it polls, and reports what has changed. */
+/**
+ * Polls the host for a driver, and reports each result that differs from the previous one. All drivers observe their
+ * host through this class.
+ */
 
 /** What to watch. `Found` must be plain JSON, in a stable order. */
 export interface WatcherOptions<Found> {
@@ -6,7 +9,7 @@ export interface WatcherOptions<Found> {
   readonly inspect: () => Promise<Found | undefined>;
   /** Gets a result that differs from the previous one. */
   readonly report: (found: Found) => void;
-  /** Gets the error of a poll, once while it repeats. */
+  /** Gets the error of a poll. The same error in consecutive polls is passed only once. */
   readonly onError: (error: unknown) => void;
   /** Time in ms from the end of a poll to the next one, or a function of the time that the poll took. */
   readonly pollMs?: number | ((tookMs: number) => number);
@@ -40,7 +43,7 @@ export class Watcher<Found> {
     return this.observeAgain();
   }
 
-  /** Resolves after a poll that began after this call has reported. Never rejects. */
+  /** Requests a poll that begins after this call, and resolves once it has reported. Never rejects. */
   observe(): Promise<void> {
     if (this.#next !== undefined) return this.#next;
     if (this.#current === undefined) {

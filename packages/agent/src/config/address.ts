@@ -5,7 +5,7 @@ import { isIPv4, isIPv6, SocketAddress } from 'node:net';
  * Why `text` cannot be used, or null when it can. Listening takes an IP address and a port (0 lets the system choose
  * one). Announcing takes an IP address or a DNS name, and a port other than 0.
  */
-export function refuseAddress(text: string, use: 'listen' | 'announce'): string | null {
+export function addressProblem(text: string, use: 'listen' | 'announce'): string | null {
   const names = use === 'announce' ? 'ip4, ip6, dns, dns4 or dns6' : 'ip4 or ip6';
   const example = use === 'announce' ? '/dns4/n1.example.org/tcp/7420' : '/ip4/0.0.0.0/tcp/7420';
   const hint = `write /<${names}>/<address>/tcp/<port>, for example ${example}`;
@@ -27,7 +27,7 @@ export function refuseAddress(text: string, use: 'listen' | 'announce'): string 
   return null;
 }
 
-/** Reads an address for a plain TCP server: `192.0.2.1:7430` or `[::]:7430`. Null when it is none. */
+/** Parses an address for a plain TCP server: `192.0.2.1:7430` or `[::]:7430`. Returns null if it is invalid. */
 export function parseSocketAddress(text: string): { readonly host: string; readonly port: number } | null {
   const [, ip6, ip4, digits] = /^(?:\[([^\]]+)\]|([\d.]+)):(\d{1,5})$/.exec(text) ?? [];
   const host = ip6 ?? ip4 ?? '';
@@ -36,7 +36,10 @@ export function parseSocketAddress(text: string): { readonly host: string; reado
   return fits && port <= 65_535 ? { host, port } : null;
 }
 
-/** An IP address at which other hosts can reach this one, in the kernel's spelling. Null when `text` is none. */
+/**
+ * Parses an IP address at which other hosts can reach this one, and returns it in the kernel's spelling. Returns null
+ * for anything else, including wildcard and IPv6 link-local addresses.
+ */
 export function parseHostAddress(text: string): string | null {
   if (isIPv4(text)) return text === '0.0.0.0' ? null : text;
   if (!isIPv6(text) || text.includes('%')) return null;

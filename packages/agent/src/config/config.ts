@@ -24,13 +24,13 @@ export interface NetbootConfig {
   readonly ipxe: string;
 }
 
-/** The metrics. Each outlet is null when it is off. */
+/** The metrics settings. `listen` and `textfile` are null when that output is off. */
 export interface MetricsConfig {
   readonly listen: FleetlockConfig['listen'] | null;
   readonly tokenFile: string | null;
   readonly textfile: string | null;
   readonly vmUsage: boolean;
-  /** Whether the host measures for its usage history. */
+  /** Whether the host records its usage history. */
   readonly history: boolean;
 }
 
@@ -72,7 +72,7 @@ export interface AgentConfig {
   readonly file: string | null;
   readonly name: string;
   readonly dataDir: string;
-  /** Features beside the detected ones. */
+  /** Features in addition to the detected ones. */
   readonly features: readonly string[];
   /** Shared folders must lie in one of these. */
   readonly shareRoots: readonly string[];
@@ -163,8 +163,8 @@ export interface AgentConfig {
 }
 
 /**
- * Converts a file to the daemon's form. Relative paths start at the folder of `file`, or at `base` when there is no
- * file. `hostname` supplies the name when the file has none.
+ * Converts a parsed configuration file to the daemon's form. Relative paths start at the folder of `file`, or at `base`
+ * when there is no file. `hostname` supplies the name when the file has none.
  */
 export function toAgentConfig(
   read: ConfigFile,
@@ -172,14 +172,14 @@ export function toAgentConfig(
 ): AgentConfig {
   const base = origin.file === null ? origin.base : dirname(resolve(origin.base, origin.file));
   const { vcpu, memory } = read.overcommit;
-  const place = (path: string): string => resolve(base, path);
-  const pools = poolsOf(read.pools, join(place(read.microvm.state_dir), '.volumes'), place);
+  const absolute = (path: string): string => resolve(base, path);
+  const pools = poolsOf(read.pools, join(absolute(read.microvm.state_dir), '.volumes'), absolute);
   return {
     file: origin.file,
     name: read.name ?? nameFromHostname(origin.hostname),
-    dataDir: place(read.data_dir),
+    dataDir: absolute(read.data_dir),
     features: read.features,
-    shareRoots: read.shares.roots.map(place),
+    shareRoots: read.shares.roots.map(absolute),
     settings: {
       role: read.role,
       labels: read.labels,
@@ -197,7 +197,7 @@ export function toAgentConfig(
       return keys === undefined ? pool : { ...pool, keys };
     }),
     cluster: {
-      tokenFile: read.cluster.token_file === undefined ? null : place(read.cluster.token_file),
+      tokenFile: read.cluster.token_file === undefined ? null : absolute(read.cluster.token_file),
       init: read.cluster.init,
       name: read.cluster.name,
       others: read.cluster.others,
@@ -214,31 +214,31 @@ export function toAgentConfig(
       storagePort: read.network.storage_port,
     },
     api: {
-      socket: place(read.api.socket),
+      socket: absolute(read.api.socket),
       socketGroup: read.api.socket_group ?? null,
-      sockets: read.api.sockets.map(({ path, group, user }) => ({ path: place(path), group: group ?? null, user })),
+      sockets: read.api.sockets.map(({ path, group, user }) => ({ path: absolute(path), group: group ?? null, user })),
       requestsPerSecond: read.api.requests_per_second,
     },
-    remote: remoteOf(read.api, place),
+    remote: remoteOf(read.api, absolute),
     fence: { kernelWatchdog: read.fence.kernel_watchdog },
     fleetlock: fleetlockOf(read.fleetlock),
-    netboot: netbootOf(read.netboot, place),
-    metrics: metricsOf(read.metrics, place),
+    netboot: netbootOf(read.netboot, absolute),
+    metrics: metricsOf(read.metrics, absolute),
     microvm: {
-      stateDir: place(read.microvm.state_dir),
-      gcrootsDir: place(read.microvm.gcroots_dir),
+      stateDir: absolute(read.microvm.state_dir),
+      gcrootsDir: absolute(read.microvm.gcroots_dir),
       supervisor: read.microvm.supervisor,
     },
     volumes: { copyMibPerSecond: read.volumes.copy_mib_per_second },
     audit: {
-      directory: place(read.audit.directory ?? `${read.data_dir}/audit`),
+      directory: absolute(read.audit.directory ?? `${read.data_dir}/audit`),
       retentionMs: read.audit.retention_days * 86_400_000,
       maxBytes: read.audit.max_size * 1_048_576,
       journal: read.audit.journal,
     },
     nix: {
       // A bare name is looked up on PATH.
-      binary: read.nix.binary.includes('/') ? place(read.nix.binary) : read.nix.binary,
+      binary: read.nix.binary.includes('/') ? absolute(read.nix.binary) : read.nix.binary,
       user: read.nix.user ?? null,
       nixpkgs: read.nix.nixpkgs,
       microvm: read.nix.microvm,
@@ -259,42 +259,44 @@ export function toAgentConfig(
       maxPendingRequests: read.raft.max_pending_requests,
       reads: read.raft.reads,
     },
-    trace: traceOf(read.trace, place),
+    trace: traceOf(read.trace, absolute),
     log: read.log,
   };
 }
 
-function remoteOf(api: ConfigFile['api'], place: (path: string) => string): RemoteConfig {
+function remoteOf(api: ConfigFile['api'], absolute: (path: string) => string): RemoteConfig {
   const { listen, names, urls, pinned, certificate_file: certificate, key_file: key } = api;
   const files =
-    certificate === undefined || key === undefined ? null : { certificate: place(certificate), key: place(key) };
+    certificate === undefined || key === undefined ? null : { certificate: absolute(certificate), key: absolute(key) };
   return { listen, names, urls, pinned, files, trustedProxies: api.trusted_proxies };
 }
 
-function metricsOf(read: ConfigFile['metrics'], place: (path: string) => string): MetricsConfig {
-  const placed = (path: string | undefined): string | null => (path === undefined ? null : place(path));
+function metricsOf(read: ConfigFile['metrics'], absolute: (path: string) => string): MetricsConfig {
+  const optionalPath = (path: string | undefined): string | null => (path === undefined ? null : absolute(path));
   return {
     listen: read.listen ?? null,
-    tokenFile: placed(read.token_file),
-    textfile: placed(read.textfile),
+    tokenFile: optionalPath(read.token_file),
+    textfile: optionalPath(read.textfile),
     vmUsage: read.vm_usage,
     history: read.history,
   };
 }
 
-function traceOf(trace: ConfigFile['trace'], place: (path: string) => string): TraceConfig | null {
+function traceOf(trace: ConfigFile['trace'], absolute: (path: string) => string): TraceConfig | null {
   if (trace.endpoint === undefined) return null;
   return {
     endpoint: trace.endpoint,
-    headersFile: trace.headers_file === undefined ? null : place(trace.headers_file),
-    caFile: trace.ca_file === undefined ? null : place(trace.ca_file),
+    headersFile: trace.headers_file === undefined ? null : absolute(trace.headers_file),
+    caFile: trace.ca_file === undefined ? null : absolute(trace.ca_file),
     sampleChanges: trace.sample_changes,
     sampleReads: trace.sample_reads,
   };
 }
 
-function netbootOf(read: ConfigFile['netboot'], place: (path: string) => string): NetbootConfig | null {
-  return read.interface === undefined ? null : { interface: read.interface, port: read.port, ipxe: place(read.ipxe) };
+function netbootOf(read: ConfigFile['netboot'], absolute: (path: string) => string): NetbootConfig | null {
+  return read.interface === undefined
+    ? null
+    : { interface: read.interface, port: read.port, ipxe: absolute(read.ipxe) };
 }
 
 function fleetlockOf({ listen, groups, lifetime }: ConfigFile['fleetlock']): FleetlockConfig | null {
@@ -305,12 +307,12 @@ function fleetlockOf({ listen, groups, lifetime }: ConfigFile['fleetlock']): Fle
 const POOL_RESERVE_MIB = 1024;
 
 /** The pools of the file. The default pool comes first, unless the file configures it. */
-function poolsOf(pools: ConfigFile['pools'], fallbackPath: string, place: (path: string) => string): PoolSettings[] {
+function poolsOf(pools: ConfigFile['pools'], fallbackPath: string, absolute: (path: string) => string): PoolSettings[] {
   const plain: ConfigFile['pools'][number] = { name: DEFAULT_POOL, type: 'directory' };
   const all = pools.some(({ name }) => name === DEFAULT_POOL) ? pools : [plain, ...pools];
   return all.map(({ name, path, capacity, reserve, overcommit, replicate, replicas, type }) => ({
     name,
-    path: path === undefined ? fallbackPath : place(path),
+    path: path === undefined ? fallbackPath : absolute(path),
     ...(capacity === undefined ? {} : { capacityMib: capacity }),
     reserveMib: reserve ?? POOL_RESERVE_MIB,
     ...(overcommit === undefined ? {} : { overcommit }),

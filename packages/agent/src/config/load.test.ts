@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import t from 'tap';
 import { scratch } from '../base/test-scratch.ts';
 import { nameFromHostname } from './config.ts';
-import { checkConfig, loadConfig, readConfig, reloadable, takeOver, underName } from './load.ts';
+import { applyReload, checkConfig, loadConfig, planReload, readConfig, withMemberName } from './load.ts';
 import { locateKey } from './locate.ts';
 
 const origin = { file: '/etc/n3x/n.toml', base: '/', hostname: 'Rack-7.example.org' };
@@ -190,17 +190,17 @@ t.test('files that cannot be read, and the error of a load', async (t) => {
 
 t.test('a reload reports which keys it applies and which need a restart', async (t) => {
   const before = loaded('name = "a"\n');
-  t.same(reloadable(before, before), { applied: [], needRestart: [] });
+  t.same(planReload(before, before), { applied: [], needRestart: [] });
   const after = loaded(
     'name = "b"\nlabels = {x = "y"}\n[log]\nlevel = "debug"\nformat = "pretty"\n[reserve]\nvcpu = 1\n[metrics]\nhistory = false\n',
   );
-  t.same(reloadable(before, after), {
+  t.same(planReload(before, after), {
     applied: ['labels', 'reserve.vcpu', 'log.level'],
     needRestart: ['name', 'metrics.history', 'log.format'],
   });
-  const inForce = takeOver(before, after);
+  const inForce = applyReload(before, after);
   t.same(
-    reloadable(inForce, after),
+    planReload(inForce, after),
     { applied: [], needRestart: ['name', 'metrics.history', 'log.format'] },
     'a pending key stays pending',
   );
@@ -210,22 +210,22 @@ t.test('a reload reports which keys it applies and which need a restart', async 
     'name = "a"\n[capacity]\nvcpu = 2\nmemory = "1G"\n[reserve]\nmemory = "1M"\n[volumes]\ncopy_mib_per_second = 50\n[nix]\nbinary = "/n"\nnixpkgs = "a"\nmicrovm = "b"\nextra_config = "c"\nbuild_timeout = "1m"\nmax_builds = 3\n',
   );
   t.same(
-    reloadable(takeOver(before, everything), everything),
+    planReload(applyReload(before, everything), everything),
     { applied: [], needRestart: [] },
     'every reloadable key is applied',
   );
 });
 
 t.test('a member keeps its name when the machine is renamed', async (t) => {
-  const renamed = underName(loaded('labels = { x = "y" }'), 'cellar');
+  const renamed = withMemberName(loaded('labels = { x = "y" }'), 'cellar');
   t.equal(renamed.config.name, 'cellar');
-  t.equal(takeOver(renamed, loaded('')).config.name, 'cellar', 'after a reload too');
-  t.equal(underName(loaded('name = "cellar"'), 'cellar').config.name, 'cellar');
-  t.throws(() => underName(loaded('name = "attic"'), 'cellar'), {
+  t.equal(applyReload(renamed, loaded('')).config.name, 'cellar', 'after a reload too');
+  t.equal(withMemberName(loaded('name = "cellar"'), 'cellar').config.name, 'cellar');
+  t.throws(() => withMemberName(loaded('name = "attic"'), 'cellar'), {
     code: 'N3X_CONFIG',
     message: /n\.toml names this host "attic", but it joined its cluster as "cellar".*write name = "cellar"/,
   });
-  t.equal(underName(underName(loaded('name = "attic"'), undefined), undefined).config.name, 'attic');
+  t.equal(withMemberName(withMemberName(loaded('name = "attic"'), undefined), undefined).config.name, 'attic');
 });
 
 t.test('any host name makes a valid name', async (t) => {

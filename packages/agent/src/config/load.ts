@@ -32,7 +32,7 @@ export type ConfigCheck =
 
 /** Which keys differ between two configurations. */
 export interface ReloadPlan {
-  /** Keys whose new values a running daemon takes over. */
+  /** Keys whose new values a running daemon applies at once. */
   readonly applied: readonly string[];
   /** Keys whose new values wait for a restart. */
   readonly needRestart: readonly string[];
@@ -63,7 +63,7 @@ export async function checkConfig(path: string): Promise<ConfigCheck> {
   return readConfig(text, { file: path, base: process.cwd(), hostname: hostname() });
 }
 
-/** The configuration in a text. Pure. */
+/** Parses and checks the TOML text of a configuration. It has no side effects. */
 export function readConfig(
   text: string,
   origin: { readonly file: string | null; readonly base: string; readonly hostname: string },
@@ -124,7 +124,7 @@ function tomlHint(text: string, lineNumber: number): string {
 }
 
 /** Compares the configuration in force with a newly read one. */
-export function reloadable(old: LoadedConfig, next: LoadedConfig): ReloadPlan {
+export function planReload(old: LoadedConfig, next: LoadedConfig): ReloadPlan {
   const applied: string[] = [];
   const needRestart: string[] = [];
   for (const { key, reloadable: canReload } of configKeys()) {
@@ -135,10 +135,11 @@ export function reloadable(old: LoadedConfig, next: LoadedConfig): ReloadPlan {
 }
 
 /**
- * The same configuration under `member`, the name that the host has in its cluster, if it is in one. The name is fixed
- * at the join and does not follow the machine's. Throws `N3X_CONFIG` when the file asks for another name.
+ * Returns the configuration with the host's name set to `member`, its name in the cluster, if it has joined one. That
+ * name is fixed at the join, and does not follow the machine's host name. Throws `N3X_CONFIG` when the file asks for a
+ * different name.
  */
-export function underName(loaded: LoadedConfig, member: string | undefined): LoadedConfig {
+export function withMemberName(loaded: LoadedConfig, member: string | undefined): LoadedConfig {
   const { values } = loaded;
   const { file } = loaded.config;
   if (member !== undefined && values.name !== undefined && values.name !== member) {
@@ -152,7 +153,7 @@ export function underName(loaded: LoadedConfig, member: string | undefined): Loa
 }
 
 /** The configuration in force after a reload: the old one, with the new values of all keys that need no restart. */
-export function takeOver(old: LoadedConfig, next: LoadedConfig): LoadedConfig {
+export function applyReload(old: LoadedConfig, next: LoadedConfig): LoadedConfig {
   const { labels, capacity, reserve, overcommit, cost, volumes, nix, log } = next.values;
   const { socket, socket_group, sockets, requests_per_second } = old.values.api;
   const values: ConfigFile = {

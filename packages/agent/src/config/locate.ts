@@ -1,6 +1,6 @@
 /**
  * Finds a key in a TOML text, so that an error about its value can point there. The text has already been parsed, so
- * this follows only its shape and skips values.
+ * this only follows its structure and skips values.
  */
 
 /** A place in a text, counted from 1. */

@@ -1,4 +1,4 @@
-/** The values of the keys in `[api]` that concern the remote API. */
+/** Schemas for the values in `[api]` that configure the remote API. */
 import { isIP } from 'node:net';
 import { withoutSecrets } from '@n3x/core/base/url-secrets';
 import { z } from 'zod';
@@ -16,7 +16,10 @@ export function nameInUrl(url: string): string {
   return new URL(url).hostname.replace(/^\[|\]$/g, '');
 }
 
-/** Text that `read` converts. If that returns null, the problem is that the text "is not `expected`". */
+/**
+ * Returns a schema for a string that `read` converts. If `read` returns null, the error says that the string "is not
+ * `expected`".
+ */
 function converted<T>(read: (text: string) => T | null, expected: string) {
   return z.string().transform((text, context) => {
     const value = read(text);
@@ -53,7 +56,7 @@ export interface AddressRange {
 /** An entry of `api.trusted_proxies`. */
 export const proxyRange = converted((text): AddressRange | null => {
   const [, address = '', digits] = /^([^/%]+)(?:\/(\d{1,3}))?$/.exec(text) ?? [];
-  const most = isIP(address) === 4 ? 32 : 128;
-  const bits = Number(digits ?? most);
-  return isIP(address) !== 0 && bits >= 1 && bits <= most ? { address, bits } : null;
+  const maxBits = isIP(address) === 4 ? 32 : 128;
+  const bits = Number(digits ?? maxBits);
+  return isIP(address) !== 0 && bits >= 1 && bits <= maxBits ? { address, bits } : null;
 }, 'the address or range of a proxy: write for example "192.0.2.7" or "192.0.2.0/28"');

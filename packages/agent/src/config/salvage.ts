@@ -6,7 +6,10 @@ import { decodeLoosely } from '@n3x/core/base/text-file';
 import { readFile } from '../base/disk.ts';
 import { checkConfig, type LoadedConfig, readConfig } from './load.ts';
 
-/** The configuration without its wrong lines, and those lines. Without a readable file, it has only defaults. */
+/**
+ * Drops invalid lines from the file until the rest is valid, and returns that configuration with the dropped lines.
+ * Without a readable file, it returns the defaults.
+ */
 export async function salvageConfig(file: string): Promise<LoadedConfig & { readonly dropped: readonly string[] }> {
   const origin = { file, base: process.cwd(), hostname: hostname() };
   let result = await checkConfig(file);

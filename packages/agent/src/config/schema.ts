@@ -13,12 +13,12 @@ import { POOLS_MAX, poolOvercommitSchema } from '@n3x/core/model/volume/pool';
 import { INTERVAL_MIN_SECONDS, replicaCountSchema } from '@n3x/core/model/volume/protection';
 import { DEFAULT_POOL } from '@n3x/core/model/volume/volume';
 import { z } from 'zod';
-import { parseHostAddress, parseSocketAddress, refuseAddress } from './address.ts';
+import { addressProblem, parseHostAddress, parseSocketAddress } from './address.ts';
 import { parseDurationSeconds } from './duration.ts';
 import { poolTable } from './pool-keys.ts';
 import { apiName, apiUrl, proxyRange } from './remote-keys.ts';
 
-/** Longest path of a Unix socket: `sun_path` of Linux holds 108 bytes with its end mark (unix(7)). */
+/** Longest path of a Unix socket: `sun_path` of Linux holds 108 bytes, including the terminating NUL (unix(7)). */
 export const SOCKET_PATH_BYTES_MAX = 107;
 
 const path = z
@@ -52,7 +52,7 @@ const addressOrLink = z.string().transform((text, context) => {
   return z.NEVER;
 });
 
-/** Text with a unit. A bare number could mean anything. */
+/** Accepts a string with a unit, and refuses a bare number, which could mean anything. */
 function quantity(example: string) {
   return z.union([z.string(), z.number()]).transform((given, context) => {
     if (typeof given === 'string') return given;
@@ -100,12 +100,12 @@ const group = z.string().regex(/^(?:[a-z_][a-z0-9_-]{0,31}|\d{1,9})$/, 'a group 
 
 function address(use: 'listen' | 'announce') {
   return z.string().superRefine((text, context) => {
-    const reason = refuseAddress(text, use);
+    const reason = addressProblem(text, use);
     if (reason !== null) context.addIssue({ code: 'custom', message: reason });
   });
 }
 
-/** The message does not quote the text, which may contain a password. */
+/** The URL of the trace collector. Error messages do not quote it, because it may contain a password. */
 const collectorUrl = z
   .string()
   .max(1024)
@@ -121,7 +121,7 @@ const collectorUrl = z
     return z.NEVER;
   });
 
-/** n3x relies on these features, so nobody may claim them. */
+/** Features that n3xd detects itself. n3x relies on them, so the configuration may not claim them. */
 const DETECTED = ['kvm', 'microvm', 'nix', 'nixos', 'systemd', 'networks', 'bridge-helper', 'netboot', EMULATES];
 
 /** Maximum number of groups of FleetLock clients. */
@@ -377,7 +377,7 @@ export const RELOADABLE_KEYS: readonly string[] = [
 
 /** One key of the file. */
 export interface ConfigKey {
-  /** `listen.addresses`, for one. */
+  /** The dotted name, for example `listen.addresses`. */
   readonly key: string;
   /** Its default as it would be written; undefined when it has none. */
   readonly fallback: unknown;

@@ -3,7 +3,7 @@
  * takes a fraction of a millisecond and needs no other program. A lease must last longer than a check plus the
  * reconnection to the leader.
  */
-import { isNowhere } from '../transport/announce.ts';
+import { isLoopbackOnly } from '../transport/announce.ts';
 
 /** Time between two checks, in ms. */
 const POLL_MS = 1_000;
@@ -32,7 +32,7 @@ export class AddressWatch {
   inspect(): void {
     const now = this.#inspect();
     // A host without a network can reach only itself, and its old addresses are the most likely to return.
-    if (isNowhere(now) && !isNowhere(this.#addresses)) return;
+    if (isLoopbackOnly(now) && !isLoopbackOnly(this.#addresses)) return;
     if (now.join() === this.#addresses.join()) return;
     this.#addresses = now;
     this.#onChange(now);

@@ -1,11 +1,14 @@
-/** MicroVMs that existed on this host before n3x, for the API. Converts the driver's failures into API errors. */
+/**
+ * Adapts the driver's operations on microVMs that existed on this host before n3x for the API. The driver's failures
+ * become API errors.
+ */
 
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { HostAdoption } from '../api/calls/backend.ts';
 import { DriverFailure } from '../base/failure.ts';
 import { measurePlaces } from '../drivers/storage/declared/measure.ts';
-import { type Adoptable, type FoundVm, whyNot } from '../drivers/vm/adoption.ts';
+import { type Adoptable, type FoundVm, whyNotAdoptable } from '../drivers/vm/adoption.ts';
 import type { MicrovmDriver } from '../drivers/vm/microvm-driver.ts';
 import type { Orphan } from '../drivers/vm/orphans.ts';
 
@@ -15,16 +18,16 @@ type Unmanaged = Exclude<FoundVm, { kind: 'managed' }>;
 export function hostAdoption(driver: MicrovmDriver): HostAdoption {
   return {
     found: () =>
-      explained(async () => {
+      withApiErrors(async () => {
         const found = await driver.findVms();
         return found.filter((vm): vm is Unmanaged => vm.kind !== 'managed').map(view);
       }),
-    adoptable: (name, source) => explained(() => driver.adoptable(name, source)),
-    orphans: (interfaces) => explained(() => driver.findOrphans(interfaces)),
-    clean: (interfaces, all) => explained(() => driver.cleanOrphans(interfaces, ({ ours }) => ours || all)),
-    setAside: () => explained(() => driver.kept.list()),
+    adoptable: (name, source) => withApiErrors(() => driver.adoptable(name, source)),
+    orphans: (interfaces) => withApiErrors(() => driver.findOrphans(interfaces)),
+    clean: (interfaces, all) => withApiErrors(() => driver.cleanOrphans(interfaces, ({ ours }) => ours || all)),
+    setAside: () => withApiErrors(() => driver.kept.list()),
     left: () =>
-      explained(async () => {
+      withApiErrors(async () => {
         const volumes = await driver.findLeft();
         return volumes.map(({ path: _path, mark: _mark, pool: _pool, isOwn: _isOwn, ...volume }) => volume);
       }),
@@ -41,13 +44,16 @@ export function hostAdoption(driver: MicrovmDriver): HostAdoption {
       }
       return { cleaned, failed };
     },
-    adopt: (vm, examined) => explained(async () => driver.adopt(vm, examined ?? (await examineAgain(driver, vm)))),
-    measure: (name, places) => explained(() => measurePlaces(driver.vmHost.layout, name, places)),
-    release: (name, uid) => explained(() => driver.release(name, uid)),
+    adopt: (vm, examined) => withApiErrors(async () => driver.adopt(vm, examined ?? (await examineAgain(driver, vm)))),
+    measure: (name, places) => withApiErrors(() => measurePlaces(driver.vmHost.layout, name, places)),
+    release: (name, uid) => withApiErrors(() => driver.release(name, uid)),
   };
 }
 
-/** For an adoption that an earlier request has recorded. Undefined if nothing is left to take over. */
+/**
+ * Examines a microVM again, for an adoption that an earlier request has recorded. Returns undefined if nothing is left
+ * to adopt.
+ */
 async function examineAgain(
   driver: MicrovmDriver,
   { name, spec: { source } }: DriverVm,
@@ -65,10 +71,19 @@ function view(vm: Unmanaged) {
   const flake = vm.kind === 'foreign' ? vm.flake : null;
   const adoptable = flake !== null;
   const by = vm.kind === 'declarative' || vm.leftBy === undefined ? {} : { leftBy: vm.leftBy };
-  return { name: vm.name, kind: vm.kind, pid: vm.pid, flake, adoptable, reason: adoptable ? '' : whyNot(vm), ...by };
+  return {
+    name: vm.name,
+    kind: vm.kind,
+    pid: vm.pid,
+    flake,
+    adoptable,
+    reason: adoptable ? '' : whyNotAdoptable(vm),
+    ...by,
+  };
 }
 
-async function explained<T>(work: () => Promise<T>): Promise<T> {
+/** Runs `work`, and converts a `DriverFailure` into an API error. */
+async function withApiErrors<T>(work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {

@@ -1,4 +1,6 @@
-/** Why a host that belongs to a cluster cannot make or join another, and what to do instead. */
+/**
+ * Refuses to create or join another cluster on a host that already belongs to one. The errors say what to do instead.
+ */
 
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { TAKEN_OUT } from '@n3x/core/loop/exclusion';

@@ -1,4 +1,4 @@
-/** The daemon from its API server's point of view. */
+/** Implements the API server's backend interface on top of the daemon. */
 
 import { dirname } from 'node:path';
 import { type Duplex, Readable, type Writable } from 'node:stream';
@@ -66,7 +66,7 @@ export interface BackendDaemon extends Diagnosed {
   readonly peerId: string;
   readonly addresses: string[];
   readonly uptimeSeconds: number;
-  /** The member. Throws when it does not exist. */
+  /** Returns the member. Throws when this host belongs to no cluster. */
   requireMember(): Member;
   init(clusterName: string): Promise<{ clusterId: string; hostId: number }>;
   join(token: string, options: JoinOptions): Promise<{ clusterId: string; hostId: number }>;
@@ -129,6 +129,10 @@ export class DaemonBackend implements ApiBackend {
     return true;
   }
 
+  /**
+   * Returns what this host can observe by itself: its connections and its VMs' processes. Null unless it is a member
+   * that knows no leader.
+   */
   sight(): Sight | null {
     const { member } = this.#daemon;
     if (member === null || member.shell.status.leaderId !== 0) return null;
@@ -169,7 +173,7 @@ export class DaemonBackend implements ApiBackend {
     try {
       return await member.shell.readBarrier(options);
     } catch (error) {
-      throw explained(member, error);
+      throw explainRemoval(member, error);
     }
   }
 
@@ -178,7 +182,7 @@ export class DaemonBackend implements ApiBackend {
     try {
       return await member.shell.command(command, options);
     } catch (error) {
-      throw explained(member, error);
+      throw explainRemoval(member, error);
     }
   }
 
@@ -254,7 +258,10 @@ export class DaemonBackend implements ApiBackend {
     return this.#onHost(vm.name, this.#daemon.driver.openPort(vm, port));
   }
 
-  /** Runs `work` on a VM that is assigned to this host. If the host does not have it, or not yet, the error says why. */
+  /**
+   * Awaits `work` on a VM that is assigned to this host. A driver failure becomes a not-found error that says why the
+   * host does not have the VM yet.
+   */
   async #onHost<T>(name: string, work: Promise<T>): Promise<T> {
     try {
       return await work;
@@ -319,8 +326,11 @@ export class DaemonBackend implements ApiBackend {
   }
 }
 
-/** The same error, unless it finds no quorum because this host is no longer a member. Then it says so. */
-function explained(member: Member, error: unknown): unknown {
+/**
+ * Replaces a no-quorum error with a clearer refusal if this host has been removed from its cluster. Other errors are
+ * returned unchanged.
+ */
+function explainRemoval(member: Member, error: unknown): unknown {
   if (!(error instanceof N3xError) || error.code !== ERROR_CODES.noQuorum || !member.takenOut) return error;
   return new N3xError(ERROR_CODES.refused, TAKEN_OUT, { details: { ...error.details } });
 }

@@ -1,4 +1,7 @@
-/** The latest changes of the applied state, in bounded memory. Watches continue from them, and lists undo them. */
+/**
+ * Keeps the latest changes of the applied state, in bounded memory. Watches resume from them, and lists of a past state
+ * undo them.
+ */
 
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { Timeline } from '../api/calls/backend.ts';
@@ -10,7 +13,7 @@ export class ChangeHistory implements Timeline {
   /** All changes after this index are available. */
   #completeAfter: number;
   #oldestAtMs: number;
-  /** The time of each change. Times never fall, even if the clock does. */
+  /** The time of each change. Times never decrease, even if the clock goes back. */
   #times: number[] = [];
 
   /** Keeps at most `limit` changes. Knows nothing about changes up to `index`. */

@@ -1,6 +1,7 @@
 /**
  * Joins or creates a cluster as configured, with a join token from a file or with `cluster.init`. A daemon outside any
- * cluster keeps trying until it succeeds. After a `cluster leave`, it never repeats what it did before.
+ * cluster keeps trying until it succeeds. After a `cluster leave`, it neither reuses its old token nor creates a
+ * cluster.
  */
 
 import { join } from 'node:path';
@@ -40,7 +41,10 @@ export interface Applicant {
   isMember(): boolean;
   join(token: string): Promise<unknown>;
   init(clusterName: string): Promise<unknown>;
-  /** Rejects when no host answers at the address. */
+  /**
+   * Asks the host at `address` whether it belongs to a cluster, or is configured to create one. Rejects when no host
+   * answers.
+   */
   ask(address: string): Promise<Standing>;
   /** This host's own addresses. */
   readonly addresses: readonly string[];
@@ -48,13 +52,13 @@ export interface Applicant {
   sleep(ms: number): Promise<void>;
 }
 
-/** An obstacle to joining. */
+/** A reason why this host cannot join or create a cluster now. */
 interface Hindrance {
   readonly event: string;
   readonly message: string;
   /** A retry would not help. */
   readonly isFinal: boolean;
-  /** A local file must change first. Checking that costs nothing. */
+  /** A local file must change first. Checking that is cheap, so it is polled without back-off. */
   readonly isLocal?: true;
 }
 
@@ -91,7 +95,10 @@ async function tokenSource(config: AgentConfig): Promise<string | null> {
   return (await exists(path)) ? path : null;
 }
 
-/** Joins with the token in a file, which may appear or change later. */
+/**
+ * Returns a function that makes one attempt to join with the token in the file `source`. That file may appear or change
+ * later.
+ */
 function joiner(applicant: Applicant, source: string): () => Promise<Hindrance | null> {
   const event = 'cluster.notJoined';
   let refused: { readonly token: string; readonly hindrance: Hindrance } | null = null;
@@ -127,7 +134,7 @@ function joiner(applicant: Applicant, source: string): () => Promise<Hindrance |
 }
 
 async function makeCluster(applicant: Applicant): Promise<Hindrance | null> {
-  const hindrance = await whatForbids(applicant);
+  const hindrance = await whyNotCreate(applicant);
   if (hindrance !== null) return hindrance;
   try {
     await applicant.init(applicant.config.cluster.name);
@@ -138,7 +145,7 @@ async function makeCluster(applicant: Applicant): Promise<Hindrance | null> {
 }
 
 /** Why this host may not create a cluster. Null when nothing suggests that it belongs to an existing one. */
-async function whatForbids({ config, addresses, ask }: Applicant): Promise<Hindrance | null> {
+async function whyNotCreate({ config, addresses, ask }: Applicant): Promise<Hindrance | null> {
   const never = (why: string): Hindrance => {
     const message = `${why}: join it with a token, or create another cluster with "n3xctl cluster init"`;
     return { event: NOT_MADE, isFinal: true, message };
@@ -146,7 +153,7 @@ async function whatForbids({ config, addresses, ask }: Applicant): Promise<Hindr
   const notNow = (message: string): Hindrance => ({ event: NOT_MADE, isFinal: false, message });
   const left = await readDeparture(config.dataDir);
   if (left !== undefined) return never(`this host has left cluster ${left.clusterId}`);
-  const trace = await findTrace(config);
+  const trace = await findLeftover(config);
   if (trace !== undefined)
     return never(`${trace} is from a cluster that this host belonged to before its reinstallation`);
   for (const address of config.cluster.others) {
@@ -164,8 +171,10 @@ async function whatForbids({ config, addresses, ask }: Applicant): Promise<Hindr
   return null;
 }
 
-/** A VM or volume of n3x that existed on this host before its current identity. */
-export async function findTrace(config: AgentConfig): Promise<string | undefined> {
+/**
+ * Returns the path of a file that shows that a VM or volume of n3x existed on this host before its current identity.
+ */
+export async function findLeftover(config: AgentConfig): Promise<string | undefined> {
   const places = [
     { directory: config.microvm.stateDir, file: MARKER_FILE },
     ...(config.settings.pools ?? []).map(({ path }) => ({ directory: path, file: 'stamp.json' })),

@@ -4,7 +4,7 @@ import type { NodeId } from '@n3x/core/raft/types';
 /** The connection to one member. */
 export interface Contact {
   readonly connected: boolean;
-  /** Wall clock in ms, for people. */
+  /** When it opened or closed. This is wall-clock time in ms, for display. */
   readonly sinceMs: number;
 }
 

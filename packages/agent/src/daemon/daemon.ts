@@ -18,7 +18,7 @@ import { exec } from '../base/exec.ts';
 import { Pace } from '../base/pace.ts';
 import { N3X_VERSION } from '../base/version.ts';
 import type { AgentConfig } from '../config/config.ts';
-import { type LoadedConfig, loadConfig, reloadable, takeOver, underName } from '../config/load.ts';
+import { applyReload, type LoadedConfig, loadConfig, planReload, withMemberName } from '../config/load.ts';
 import type { FenceDirectory } from '../drivers/fence/fence-directory.ts';
 import { isShuttingDown } from '../drivers/host/host-shutdown.ts';
 import { DiskHealth } from '../drivers/smart/disk-health.ts';
@@ -134,7 +134,10 @@ export class Daemon {
     let node: PeerNode | null = null;
     try {
       const known = data.identity.cluster;
-      const loaded = underName(configured, known?.name ?? configured.values.name ?? (await installedName(data.path)));
+      const loaded = withMemberName(
+        configured,
+        known?.name ?? configured.values.name ?? (await installedName(data.path)),
+      );
       const { config } = loaded;
       node = await PeerNode.start({
         identity: { peerId: data.identity.peerId, privateKey: data.privateKey, formerKeys: data.identity.formerKeys },
@@ -154,7 +157,8 @@ export class Daemon {
       volumes.start();
       drivers.snapshots.start();
       void system.start();
-      // The first browser must get the certificate with the cluster's address, which it has accepted before.
+      // Refresh again, now that the cluster's address is known. The first browser must get the certificate with that
+      // address, which it has accepted before.
       await daemon.remote.refresh();
       daemon.#api = await startApiServer({
         backend: new DaemonBackend(daemon),
@@ -220,7 +224,7 @@ export class Daemon {
     return Math.floor((performance.now() - this.#startedAtMs) / 1000);
   }
 
-  /** The member. Throws when it does not exist. */
+  /** Returns the member. Throws when this host belongs to no cluster. */
   requireMember(): Member {
     if (this.#member !== null) return this.#member;
     throw new N3xError(
@@ -231,7 +235,7 @@ export class Daemon {
 
   /** Creates a new cluster with this host as its only member. */
   init(clusterName: string): Promise<{ clusterId: string; hostId: number }> {
-    return this.#change(async () => {
+    return this.#changeMembership(async () => {
       requireNoCluster(this.#data.identity.cluster);
       const clusterId = randomBytes(16).toString('hex');
       const records = bootstrapRecords({
@@ -258,7 +262,7 @@ export class Daemon {
    * same answer. A member may join the recovered version of its own cluster. Its VMs keep running meanwhile.
    */
   join(text: string, options: JoinOptions): Promise<{ clusterId: string; hostId: number }> {
-    return this.#change(async () => {
+    return this.#changeMembership(async () => {
       const parsed = parseToken(text);
       if (!parsed.ok) throw new N3xError(ERROR_CODES.tokenInvalid, parsed.message);
       const { token } = parsed;
@@ -298,7 +302,7 @@ export class Daemon {
     request: ClusterRestoreRequest,
     limits: Pick<RequestOptions, 'timeoutMs' | 'signal'>,
   ): Promise<ClusterRestoreView> {
-    return this.#change(async () => {
+    return this.#changeMembership(async () => {
       const { planWithin, repeatedRestore } = await import('./restoring.ts');
       if (this.#data.identity.cluster !== undefined) return repeatedRestore(this.#member?.shell.state, request);
       const { config, peerId, journal } = this;
@@ -320,7 +324,7 @@ export class Daemon {
     const member = this.requireMember();
     const name = host ?? member.membership.name;
     if (name !== member.membership.name) return await removeHost(member, name, options);
-    return await this.#change(async () => {
+    return await this.#changeMembership(async () => {
       const result = await removeSelf(member, options);
       await this.#forgetCluster(member);
       return result;
@@ -335,9 +339,9 @@ export class Daemon {
     const { file } = this.config;
     if (file === null) return;
     const next = await loadConfig(file);
-    const plan = reloadable(this.#loaded, next);
+    const plan = planReload(this.#loaded, next);
     this.#journal.log('info', 'daemon.reloaded', { applied: plan.applied, needRestart: plan.needRestart });
-    this.#loaded = takeOver(this.#loaded, next);
+    this.#loaded = applyReload(this.#loaded, next);
     const { config } = this.#loaded;
     this.#journal.setLevel(config.log.level);
     this.#driver.reconfigure(buildOptions(config));
@@ -348,8 +352,8 @@ export class Daemon {
   }
 
   /**
-   * If the whole host is shutting down: announces that, and shuts its VMs down under a lease that gives them the time
-   * that they need.
+   * If the whole host is shutting down, announces that to the cluster, and shuts the VMs down under a lease that is
+   * long enough for them.
    */
   async shutDownGuests(): Promise<void> {
     const shell = this.#member?.shell;
@@ -386,7 +390,10 @@ export class Daemon {
     await this.tracing.close();
   }
 
-  /** Tells the cluster what the probes find, and whether the fencing watchdog works. VMs that need it wait for that. */
+  /**
+   * Starts to watch the host's probes, disks and free space, and tests the fencing watchdog. Each result is reported to
+   * the cluster. VMs that need the watchdog wait for its test.
+   */
   #testHost(): void {
     this.#probes.watch(this.#end.signal, () => this.#member?.tell(this.#info()));
     this.#driver.kept.watch(this.#end.signal, () => this.#member?.tell(this.#info()));
@@ -485,12 +492,12 @@ export class Daemon {
     // Take all VMs off the fencing watchdog: without a cluster, no new lease would ever thaw them.
     this.#driver.watch([]);
     await this.#fencing.turnTo(await openFenceDirectory(this.config, false));
-    this.#loaded = underName(this.#loaded, undefined);
+    this.#loaded = withMemberName(this.#loaded, undefined);
     this.#node.allowNonMembers(true);
     this.#journal.log('info', 'daemon.left', { cluster: member.membership.clusterId });
   }
 
-  /** Connections may come before the API server has started. */
+  /** Passes a connection to the API server, or closes it if that server has not started yet. */
   #accept(...[stream, entrance]: Parameters<ApiServer['accept']>): void {
     if (this.#api === null) stream.destroy();
     else this.#api.accept(stream, entrance);
@@ -530,7 +537,8 @@ export class Daemon {
     }
   }
 
-  async #change<T>(work: () => Promise<T>): Promise<T> {
+  /** Runs an init, join, restore or leave. Throws if another one is running. */
+  async #changeMembership<T>(work: () => Promise<T>): Promise<T> {
     if (this.#changing) {
       throw new N3xError(
         ERROR_CODES.conflict,

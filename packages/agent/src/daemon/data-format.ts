@@ -4,7 +4,10 @@ import type { JournalPort } from '@n3x/core/ports/journal';
 import type { DataDirectory } from '../store/data-directory.ts';
 import type { LoopShell } from './loop-shell.ts';
 
-/** Tracks the command format in force until the shell stops. After a failure, the next start tries again. */
+/**
+ * Raises the data directory's format whenever the cluster's command format changes, until the shell stops. After a
+ * failure, the next start of n3xd tries again.
+ */
 export function followCommandFormat(
   shell: Pick<LoopShell, 'state' | 'subscribe'>,
   data: Pick<DataDirectory, 'raiseFormat'>,

@@ -8,7 +8,7 @@ import type { Pending } from '../observe/doctor/examine.ts';
 import { noteBackup } from '../observe/doctor/survey/last-backup.ts';
 import type { Subject } from '../observe/doctor/survey/subject.ts';
 import { asError } from '../transport/error-text.ts';
-import type { PeerNode, StreamTaker } from '../transport/node.ts';
+import type { PeerNode, StreamAcceptor } from '../transport/node.ts';
 import { answerProbe, PROBE_PROTOCOL } from '../transport/probe.ts';
 import type { Journal } from './journal.ts';
 import type { Member } from './member.ts';
@@ -35,7 +35,7 @@ function subjectOf({ loaded, member, disks }: Diagnosed, backend: Backend): Subj
   return { config: loaded.config, exec, root: '/', running };
 }
 
-/** The diagnosis of a daemon. Requests at the same time share their checks. */
+/** Creates the diagnosis of a daemon. Concurrent requests share their running checks. */
 export function hostDiagnosis(daemon: Diagnosed, backend: Backend): HostDiagnosis {
   const pending: Pending = new Map();
   const examine: HostDiagnosis['examine'] = async (sees, token) => {
@@ -70,14 +70,14 @@ export function hostDiagnosis(daemon: Diagnosed, backend: Backend): HostDiagnosi
 
 /** Starts to answer the probes of other hosts. */
 export async function serveProbes(node: PeerNode, daemon: Diagnosed, backend: Backend): Promise<void> {
-  const answer = async (...[stream, connection]: Parameters<StreamTaker>): Promise<void> => {
+  const answer = async (...[stream, connection]: Parameters<StreamAcceptor>): Promise<void> => {
     await answerProbe(stream, connection, async (request) => {
       const { probeAnswer } = await import('../observe/doctor/survey/peers.ts');
       const from = node.connections(request.peerId).map(({ remoteAddr }) => remoteAddr.toString());
       return await probeAnswer(subjectOf(daemon, backend), request, from);
     });
   };
-  const taker: StreamTaker = (stream, connection) =>
+  const taker: StreamAcceptor = (stream, connection) =>
     void answer(stream, connection).catch((error: unknown) => stream.abort(asError(error)));
   await node.serve(PROBE_PROTOCOL, taker, { maxInboundStreams: 4, maxOutboundStreams: 4 });
 }

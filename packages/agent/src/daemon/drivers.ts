@@ -1,3 +1,4 @@
+/** Creates the drivers of a host, and connects them with each other and with the daemon. */
 import { join } from 'node:path';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';

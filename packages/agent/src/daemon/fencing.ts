@@ -1,6 +1,6 @@
 /**
- * The daemon's use of the fencing watchdog: creating and testing it, and at the end keeping or removing it. Each
- * membership has its own, because the lease of one cluster must not keep the VMs of another one alive.
+ * Manages the daemon's fencing watchdog: creates it, tests it, and keeps or removes it when the daemon stops. Each
+ * membership has its own watchdog, because the lease of one cluster must not keep the VMs of another one alive.
  */
 
 import { dirname } from 'node:path';
@@ -23,7 +23,7 @@ import type { SupervisorKind } from '../drivers/vm/supervise/supervisor.ts';
 import { readWatchdogName } from '../store/watchdog-name.ts';
 
 /** Pauses in ms before a failed test is repeated: the first one, and the longest. */
-const AGAIN: BackoffLimits = [2_000, 300_000];
+const TEST_BACKOFF: BackoffLimits = [2_000, 300_000];
 /** Time in ms in which late freezes count as one incident. The cluster may hear of it only after an outage. */
 const INCIDENT_MS = 3_600_000;
 /** Name of the fencing watchdog of a host that is not a member yet. */
@@ -53,7 +53,10 @@ export class Fencing {
   readonly #abort = new AbortController();
   #trying: Promise<unknown> = Promise.resolve();
 
-  /** `supervisor`: the supervisor of the VMs on this host. `onArmed` receives the answer to each order. */
+  /**
+   * `supervisor` is the supervisor of the VMs on this host. `onArmed` receives the outcome of each request to arm the
+   * watchdog.
+   */
   constructor(
     directory: FenceDirectory,
     supervisor: SupervisorKind,
@@ -87,7 +90,7 @@ export class Fencing {
       },
       onTrouble: (error) => journal.log('warn', 'fence.unread', { error: String(error) }),
       onFired: (deadlineMs, hasHit) => {
-        // Its last deadline also passes after the last fenced VM has stopped or left.
+        // The last deadline also expires when no fenced VM is left. That is harmless.
         if (!hasHit) return journal.log('debug', 'fence.ranOut', { deadlineMs });
         const message =
           'this host could not renew its lease in time: the fencing watchdog froze its fenced microVMs, and killed those that it cannot freeze';
@@ -118,7 +121,7 @@ export class Fencing {
     return this.#directory;
   }
 
-  /** A new membership begins. The watchdog of the previous one keeps its deadline and fires then. */
+  /** Switches to the watchdog of a new membership. The previous watchdog keeps its deadline, and fires then. */
   async turnTo(directory: FenceDirectory): Promise<void> {
     // A recovered cluster keeps the watchdog that its VMs run under.
     if (directory.id === this.#directory.id) return;
@@ -145,13 +148,13 @@ export class Fencing {
       this.#journal.log(trial.works ? 'info' : 'error', 'fence.tried', { ...trial });
       if (!signal.aborted) onTried(trial);
       if (trial.works) return;
-      await pause(backoffDelay(attempts, AGAIN), signal);
+      await pause(backoffDelay(attempts, TEST_BACKOFF), signal);
     }
   }
 
   /**
-   * Ends it with the daemon. While fenced VMs run, the last deadline stays armed, and the next daemon must renew it in
-   * time.
+   * Closes the fencing when the daemon stops. While fenced VMs run, the last deadline stays armed, and the next daemon
+   * must renew it in time.
    */
   async close(): Promise<void> {
     this.#abort.abort();

@@ -1,6 +1,6 @@
-/** Joins at the token's addresses. If they are outdated, finds the members on the local network. */
+/** Joins a cluster at the addresses in the join token. If they are outdated, finds the members on the local network. */
 import { ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
-import { forAnyBuild } from '@n3x/core/host/vm/self-report';
+import { inOldestFormat } from '@n3x/core/host/vm/self-report';
 import type { JoinToken } from '@n3x/core/join/token';
 import { type JoiningHost, joinCluster } from '../transport/join-client.ts';
 import type { JoinAccepted } from '../transport/join-messages.ts';
@@ -11,17 +11,23 @@ import type { PeerNode } from '../transport/node.ts';
 /** Errors of a join that suggest that the members have moved. */
 const ELSEWHERE: ReadonlySet<ErrorCode> = new Set([ERROR_CODES.unreachable, ERROR_CODES.identity]);
 
-/** Like `joinCluster`. An older build refuses fields that it does not know, so a second request leaves them out. */
+/**
+ * Like `joinCluster`. An older version of n3x refuses fields that it does not know, so a second request leaves them
+ * out.
+ */
 const joinAnyBuild: typeof joinCluster = async (node, token, host, timeoutMs) => {
   try {
     return await joinCluster(node, token, host, timeoutMs);
   } catch (error) {
     if (!(error instanceof N3xError) || error.code !== ERROR_CODES.invalid) throw error;
-    return await joinCluster(node, token, { ...host, ...forAnyBuild(host.settings, host.facts) }, timeoutMs);
+    return await joinCluster(node, token, { ...host, ...inOldestFormat(host.settings, host.facts) }, timeoutMs);
   }
 };
 
-/** Like `joinCluster`. When no member is reachable, asks through `exits` where they are, and tries there. */
+/**
+ * Like `joinCluster`. When no member is reachable, it searches the local networks of `exits` for the members' current
+ * addresses, and tries those.
+ */
 export async function findAndJoin(
   node: PeerNode,
   token: JoinToken,

@@ -18,13 +18,16 @@ import type { HostRole } from '@n3x/core/model/host/host';
 import type { RequestOptions } from '../api/calls/backend.ts';
 import type { JoinRequest, JoinResponse } from '../transport/join-messages.ts';
 import { hashTokenSecret } from '../transport/join-server.ts';
-import { provenFormer } from '../transport/succession.ts';
+import { provenFormerKeys } from '../transport/succession.ts';
 import type { LoopShell } from './loop-shell.ts';
 
 /** Time limit in ms for the cluster's decision on a join. */
 const JOIN_DECISION_MS = 8_000;
 
-/** The largest cluster that was measured. Joins at the same moment may exceed it by a few. */
+/**
+ * Maximum number of hosts, which is the size of the largest cluster that was measured. Simultaneous joins may exceed it
+ * by a few.
+ */
 const HOSTS_MAX = 1_000;
 
 /** The command format from which every host that can join accepts tokens with more than three addresses. */
@@ -59,7 +62,7 @@ export async function acceptJoin(
       `the cluster uses command format ${cluster.commandFormat}, but the host reads formats ${low} to ${high}: install the cluster’s n3x version on it`,
     );
   }
-  const former = await provenFormer(peerId, request.formerKeys ?? []);
+  const former = await provenFormerKeys(peerId, request.formerKeys ?? []);
   const formerPeerId = former.find((key) => shell.state.hostByPeer(key) !== undefined);
   if (shell.state.hostCount >= HOSTS_MAX && shell.state.hostByPeer(formerPeerId ?? peerId) === undefined) {
     const message = `the cluster has ${shell.state.hostCount} hosts, and n3x is measured only up to ${HOSTS_MAX}: remove a host, or create a second cluster`;
@@ -123,9 +126,10 @@ export async function createToken(
 }
 
 /**
- * Addresses for a joining host. The best address of each member comes first, beginning with this host and then
- * reachable voters. Their other addresses follow if there is room. While hosts with an older build may join, the number
- * is limited to what they can read. Confined hosts cannot admit anybody, and must not see the token's secret.
+ * Chooses the addresses for a join token. The best address of each member comes first, beginning with this host and
+ * then reachable voters. Their other addresses follow, up to the limit. That limit is lower while hosts with an older
+ * version may join, because they cannot read more. Confined hosts are left out: they cannot admit anybody, and must not
+ * see the token's secret.
  */
 export function tokenAddresses(
   state: ClusterState,

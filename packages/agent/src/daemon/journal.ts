@@ -56,7 +56,10 @@ export function createJournal(options: JournalOptions, onFatal: OnFatal): Journa
   };
 }
 
-/** `12:30:01.250 info  raft.leading leader=1 term=2`. Lines that are not JSON stay unchanged. */
+/**
+ * Formats a JSON log line for people, as in `12:30:01.250 info raft.leading leader=1 term=2`. Lines that are not JSON
+ * stay unchanged.
+ */
 export function prettyLine(line: string): string {
   let parsed: unknown;
   try {

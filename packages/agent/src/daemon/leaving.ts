@@ -12,9 +12,9 @@ const POLL_MS = 100;
 /** Time limit for a member's answer to one check, in ms. */
 const ASK_MS = 2_000;
 /**
- * Time in ms during which members must accept our connections and then cut them, before that means that we were
- * removed. A stopping member also cuts connections, but not for that long. Then it is gone, and when it returns it
- * knows us.
+ * Time in ms for which members must keep accepting and then cutting this host's connections, before this host concludes
+ * that it was removed. A stopping member also cuts connections, but not for that long: it soon becomes unreachable, and
+ * knows this host when it returns.
  */
 const CUT_OFF_MS = 3_000;
 
@@ -47,8 +47,9 @@ export async function removeSelf(member: Member, options: RequestOptions): Promi
 }
 
 /**
- * Asks the cluster to let a host go. The only host of a cluster may not leave, with one exception: if the cluster is
- * empty, `isOver` is true, and the cluster ends with the host. This is the way back for a `cluster init` on the wrong host.
+ * Asks the cluster to remove a host. The only host of a cluster may not leave, with one exception: if the cluster is
+ * empty, `isOver` is true, and the cluster ends with the host. That lets a user undo a `cluster init` on the wrong
+ * host.
  */
 async function askToLeave(
   { shell, membership }: Member,
@@ -101,7 +102,8 @@ async function waitUntilOut(member: Member, name: string, timeoutMs: number, sig
 async function wasTakenOut(member: Member): Promise<boolean> {
   const since = performance.now();
   for (;;) {
-    // A member that answers `gone` still accepts this host, so it may only have been introduced to it.
+    // Even `gone` proves nothing here. A member that answers still accepts this host, and may merely not have its
+    // record yet.
     if ((await askAll(member, member.membership.name)) !== 'cut') return false;
     if (performance.now() - since >= CUT_OFF_MS) return true;
     await new Promise((resolve) => setTimeout(resolve, POLL_MS));
@@ -118,7 +120,8 @@ async function askAll(member: Member, name: string): Promise<Answer> {
   const others = [...member.shell.state.hosts()].filter(
     ({ id }) => id !== member.membership.hostId && !member.unaware.has(id),
   );
-  // In a large cluster, each further host would cost a new connection.
+  // Ask only a few hosts, and prefer reachable servers. In a large cluster, each further host would cost a new
+  // connection.
   const rank = ({ settings, reachable }: Host): number => Number(settings.role === 'agent') * 2 + Number(!reachable);
   const asked = others.sort((a, b) => rank(a) - rank(b)).slice(0, DEFAULT_LOOP_OPTIONS.directHosts);
   const answers = await Promise.all(asked.map((host) => ask(member, host.id, name)));

@@ -27,7 +27,10 @@ const HISTORY_LIMIT = 16_384;
 /** Part of a request's time limit that is reserved, so that the answer arrives before its client gives up. */
 const ANSWER_MARGIN_MS = 250;
 
-/** The monotonic time at which `performance.now` began. That function needs no BigInt. */
+/**
+ * The monotonic time at which `performance.now` began. With it, {@link monotonicMs} can use that function and avoid
+ * BigInt.
+ */
 const ORIGIN_MS = Number(process.hrtime.bigint()) / 1e6 - performance.now();
 
 /** Tells `bin/v8-flags.mjs` of each tick under load, with its length in ms. */
@@ -56,7 +59,10 @@ export class LoopShell implements ClientPort {
   readonly #leased: boolean;
   readonly #commands = new Map<number, Waiter<CommandResult & { ok: true }>>();
   readonly #reads = new Map<number, Waiter<number>>();
-  /** Signals that have not fired. Many requests may share one, which gets only one listener. */
+  /**
+   * The signals that have an abort listener and have not fired. Many requests may share a signal, which gets only one
+   * listener.
+   */
   readonly #watched = new WeakSet<AbortSignal>();
   readonly #listeners = new Set<ChangeListener>();
   readonly #history: ChangeHistory;
@@ -104,7 +110,7 @@ export class LoopShell implements ClientPort {
     return this.#loop.restartLease;
   }
 
-  /** Whether this host follows the input `runAlone`. */
+  /** Whether this host runs its VMs without a quorum, after the input `runAlone`. */
   get runsAlone(): boolean {
     return this.#loop.runsAlone;
   }
@@ -165,7 +171,10 @@ export class LoopShell implements ClientPort {
     });
   }
 
-  /** Makes a command take effect once. Rejects with the reason for its refusal, or for the missing answer. */
+  /**
+   * Submits a command, which takes effect only once. Rejects with the reason for its refusal, or for the missing
+   * answer.
+   */
   command(command: Command, options: RequestOptions): Promise<CommandResult & { ok: true }> {
     const id = this.#nextId++;
     return new Promise((resolve, reject) => {
@@ -199,7 +208,7 @@ export class LoopShell implements ClientPort {
     return this.#history.since(from);
   }
 
-  /** Calls `listener` for every later change. Returns a function that ends this. */
+  /** Calls `listener` for every later change. Returns a function that unsubscribes it. */
   subscribe(listener: ChangeListener): () => void {
     this.#listeners.add(listener);
     return () => {
@@ -244,7 +253,10 @@ export class LoopShell implements ClientPort {
     if (this.#loop.isUnderLoad) LOAD.publish(this.#tickMs);
   }
 
-  /** Only one timer at a time, since a busy loop needs no separate wake-up for each deadline. */
+  /**
+   * Sets the timer that wakes the loop. There is only one timer at a time, since a busy loop needs no separate wake-up
+   * for each deadline.
+   */
   #armWake(): void {
     const wakeMs = this.#loop.wakeMs;
     if (wakeMs === null || this.#wake !== null) return;
@@ -254,6 +266,7 @@ export class LoopShell implements ClientPort {
     }, wakeMs);
   }
 
+  /** Cancels a request when its signal aborts. Rejects it at once if the shell has stopped. */
   #cancelOn(signal: AbortSignal, id: number, reject: (error: N3xError) => void): void {
     if (this.#stopped) {
       this.#commands.delete(id);

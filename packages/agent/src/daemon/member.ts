@@ -9,7 +9,7 @@ import type { Duplex } from 'node:stream';
 import { SeededRandom } from '@n3x/core/base/random';
 import { imageFor } from '@n3x/core/host/images/reconcile';
 import { mayServe, peersFor } from '@n3x/core/host/vm/store-paths';
-import { RESTART_WAIT_MS, staysFor } from '@n3x/core/lease/restart-lease';
+import { RESTART_WAIT_MS, shouldKeepWaiting } from '@n3x/core/lease/restart-lease';
 import { joinedLater } from '@n3x/core/loop/exclusion';
 import { HAND_OVER_MS } from '@n3x/core/loop/hand-over';
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
@@ -90,7 +90,7 @@ export interface MemberComponents {
   readonly audit: AuditLog;
   readonly journal: Journal;
   nix(): NixOptions;
-  /** Puts the next TLS key into use. */
+  /** Switches to the next TLS key. */
   rotateTls(): Promise<unknown>;
   /** Called when another member opens a tunnel to this host's API server. */
   onTunnel(duplex: Duplex, hostId: number): void;
@@ -132,6 +132,7 @@ export class Member {
   readonly backups: BackupDriver;
   readonly files: FileReaders;
   readonly netboot: BootServer | undefined;
+  /** What live migrations need from this member. */
   readonly forMoves: LiveCluster;
   readonly #notify = new NotifyDriver((token, failure) => this.shell.handle({ type: 'notifyDone', token, failure }));
   readonly #follows: FollowDriver;
@@ -381,7 +382,7 @@ export class Member {
     return member;
   }
 
-  /** Takes in what the driver has found on this host. */
+  /** Passes the VMs that the driver has found on this host to the loop, and records their processes. */
   observed(vms: readonly ObservedVm[]): void {
     this.processes.observed(vms);
     this.shell.handle({ type: 'observed', vms });
@@ -389,7 +390,7 @@ export class Member {
 
   /** Reports this host to the cluster, and its addresses to each reachable member. */
   tell(info: HostInfo): void {
-    // The cluster's address leads to another host soon.
+    // Leave out the cluster's virtual IP, because it may soon move to another host.
     const shared = `/${this.shell.state.cluster?.settings.address}/`;
     const addresses = info.addresses.filter((one) => !one.includes(shared));
     this.shell.handle({ type: 'hostInfo', ...info, addresses });
@@ -398,7 +399,7 @@ export class Member {
     this.#discovery?.moved(addresses);
   }
 
-  /** This host in its cluster's view. Undefined until it has a state. */
+  /** The cluster's state and this host's id. Undefined until this host has a state. */
   get view(): ReturnType<MemberView> {
     const { state } = this.shell;
     return state.cluster === undefined ? undefined : { state, hostId: this.membership.hostId };
@@ -442,7 +443,7 @@ export class Member {
   async holdLease(journal: Journal): Promise<void> {
     this.shell.handle({ type: 'restarting' });
     const beganMs = performance.now();
-    while (staysFor(this.shell.restartLease, performance.now() - beganMs)) {
+    while (shouldKeepWaiting(this.shell.restartLease, performance.now() - beganMs)) {
       await new Promise((resolve) => setTimeout(resolve, 20));
     }
     const { restartLease } = this.shell;
@@ -492,7 +493,7 @@ export class Member {
     }
   }
 
-  /** Removes from this host what only members have. */
+  /** Removes what only members have from this host: usage history, secrets, networks and traffic shaping. */
   async leave(): Promise<void> {
     this.shell.stop();
     await this.history.leave();

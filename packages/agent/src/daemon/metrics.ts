@@ -20,7 +20,10 @@ export interface DaemonMetrics {
   readonly outlets: MetricsOutlets;
 }
 
-/** Creates the metrics of a daemon. They do nothing until somebody asks, or an outlet is configured. */
+/**
+ * Creates the metrics of a daemon. They do no work until they are requested, or an outlet (a port or a text file) is
+ * configured.
+ */
 export function metricsOf(
   daemon: MeasuredDaemon,
   data: DataDirectory,

@@ -13,7 +13,10 @@ import type { LoopShell } from './loop-shell.ts';
 /** Time limit in ms for a command. A booting machine waits for it. */
 const COMMAND_MS = 8_000;
 
-/** Undefined unless the configuration asks for one. `member` is first called after the server has started. */
+/**
+ * Creates the boot server, or returns undefined if the configuration has none. `member` is first called after the
+ * server has started.
+ */
 export async function createBootServer(
   { config, node, journal, nix }: { config: AgentConfig; node: PeerNode; journal: Journal; nix(): NixOptions },
   hostId: number,

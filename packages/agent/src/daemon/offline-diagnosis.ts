@@ -5,7 +5,7 @@ import { examinationText, isBad } from '@n3x/core/api/doctor-text';
 import { N3xError } from '@n3x/core/base/errors';
 import { parseToken } from '@n3x/core/join/token';
 import { exec } from '../base/exec.ts';
-import { underName } from '../config/load.ts';
+import { withMemberName } from '../config/load.ts';
 import { salvageConfig } from '../config/salvage.ts';
 import { examinationOf, runChecks } from '../observe/doctor/examine.ts';
 import { collectPart } from '../observe/support/collect.ts';
@@ -19,15 +19,15 @@ export interface DoctorFlags {
   readonly support?: true;
 }
 
-/** The output and the exit code. */
+/** Runs the checks, and returns the output and the exit code. */
 export async function diagnose(flags: DoctorFlags): Promise<{ output: string; code: number }> {
   const parsed =
     flags.token === undefined ? undefined : parseToken(flags.token === '-' ? await text(process.stdin) : flags.token);
   if (parsed?.ok === false) throw new N3xError('N3X_INVALID', parsed.message);
   const loaded = await salvageConfig(resolve(flags.config));
-  // The checks report an identity that cannot be read.
+  // Ignore an unreadable identity here, because the checks report it.
   const identity = await readIdentity(join(loaded.config.dataDir, 'identity.json')).catch(() => undefined);
-  const { config, values } = underName(loaded, identity?.cluster?.name);
+  const { config, values } = withMemberName(loaded, identity?.cluster?.name);
   const subject = { config, exec, root: '/', token: parsed?.token };
   const examination = runChecks(subject).then((verdicts) => examinationOf(config.name, verdicts));
   if (flags.support === true) {

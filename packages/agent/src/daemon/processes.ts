@@ -1,4 +1,4 @@
-/** Which VMs of this host have a process, and since when the others have none. */
+/** Tracks which VMs of this host have a process, and since when the others have had none. */
 import type { ObservedVm } from '@n3x/core/ports/driver';
 
 /** The processes during one run of n3xd. */
@@ -9,7 +9,7 @@ export class Processes {
   /** Times of the first check that found the process frozen, by VM. */
   #frozen: ReadonlyMap<string, number> = new Map();
 
-  /** What the driver has found on this host. */
+  /** Records the VMs that the driver has found on this host. */
   observed(vms: readonly ObservedVm[]): void {
     const nowMs = Date.now();
     const ended = vms.filter((vm) => vm.process === undefined);

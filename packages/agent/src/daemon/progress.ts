@@ -1,4 +1,7 @@
-/** Compares what this host has with what its state wants, for one object. */
+/**
+ * Reports how far this host has got with one object, by comparing what the host has with what the cluster's state asks
+ * for.
+ */
 import type { HostProgress, ProgressSubject } from '@n3x/core/api/progress-routes';
 import { isOwnMark, ownMarks } from '@n3x/core/host/marks';
 import { hostNetworks } from '@n3x/core/host/networks/host-networks';
@@ -10,17 +13,18 @@ import type { Member } from './member.ts';
 
 const DONE: HostProgress = { state: 'done', message: '' };
 
-/** Work that is left, unless there is a problem with it. */
-function left(work: string, problem = ''): HostProgress {
+/** Returns the progress for unfinished `work`: `working`, or `failed` if there is a `problem`. */
+function unfinished(work: string, problem = ''): HostProgress {
   return problem === '' ? { state: 'working', message: work } : { state: 'failed', message: problem };
 }
 
 async function ofNetworks({ shell, membership, networks }: Member, names: readonly string[]): Promise<HostProgress> {
   const { state } = shell;
   const all = names.flatMap((name) => state.table('network').get(name) ?? []);
-  if (all.some((network) => wantsHosts(state, network))) return left('it is waiting for the addresses of the hosts');
+  if (all.some((network) => wantsHosts(state, network)))
+    return unfinished('it is waiting for the addresses of the hosts');
   const problem = await networks.outcome(hostNetworks(state, membership.hostId), names);
-  return problem === '' ? DONE : left('it is updating its interfaces and firewall rules', problem);
+  return problem === '' ? DONE : unfinished('it is updating its interfaces and firewall rules', problem);
 }
 
 async function ofSecret({ shell, membership, secrets }: Member, name: string): Promise<HostProgress> {
@@ -29,31 +33,31 @@ async function ofSecret({ shell, membership, secrets }: Member, name: string): P
   const secret = state.table('secret').get(name);
   const host = state.host(membership.hostId);
   if (secret === undefined || host === undefined || !isForHost(secret, host.name)) {
-    return (await driver.hasFile(name)) ? left('it is removing the file', driver.problem(name)) : DONE;
+    return (await driver.hasFile(name)) ? unfinished('it is removing the file', driver.problem(name)) : DONE;
   }
   if (driver.isWritten(secret)) return DONE;
-  if (canOpen(host, secret)) return left('it is writing the file', driver.problem(name, secret.valueIndex));
-  return left(
+  if (canOpen(host, secret)) return unfinished('it is writing the file', driver.problem(name, secret.valueIndex));
+  return unfinished(
     'it is waiting for the key',
     isLocked(state, secret) ? 'the secret is locked: see `n3xctl secret unlock`' : '',
   );
 }
 
 async function ofSnapshot({ shell, membership }: Member, driver: SnapshotDriver, id: string): Promise<HostProgress> {
-  if (shell.state.table('snapshot').get(id) !== undefined) return left('the snapshot is not deleted');
+  if (shell.state.table('snapshot').get(id) !== undefined) return unfinished('the snapshot is not deleted');
   const marks = ownMarks(shell.state, membership.hostId);
   const problem = await driver.remains(id, (mark) => marks !== undefined && isOwnMark(marks, mark));
-  return problem === undefined ? DONE : left('it is deleting the images', problem);
+  return problem === undefined ? DONE : unfinished('it is deleting the images', problem);
 }
 
 function ofJob({ shell, backups }: Member, name: string): HostProgress {
-  if (backups.isRunning(name)) return left('it is still working on the job');
+  if (backups.isRunning(name)) return unfinished('it is still working on the job');
   const made = shell.state.table('backup').get(name)?.creates;
   const vm = made && shell.state.vm(made.name);
-  return vm?.deleting === true && vm.uid === made?.uid ? left(`it is deleting VM ${vm.name}`) : DONE;
+  return vm?.deleting === true && vm.uid === made?.uid ? unfinished(`it is deleting VM ${vm.name}`) : DONE;
 }
 
-/** How far this host is. Call it after a read barrier. */
+/** Returns this host's progress with one object. Call it after a read barrier. */
 export async function progressOf(
   member: Member,
   snapshots: SnapshotDriver,

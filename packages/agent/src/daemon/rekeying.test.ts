@@ -4,7 +4,7 @@ import t from 'tap';
 import { TestCluster } from '../api/test-cluster.ts';
 import { openTlsKeys, rotateTlsKeys } from '../http/tls-keys.ts';
 import { openDataDirectory } from '../store/data-directory.ts';
-import { provenFormer } from '../transport/succession.ts';
+import { provenFormerKeys } from '../transport/succession.ts';
 import { until } from '../transport/test-loopback.ts';
 import { Rekeying } from './rekeying.ts';
 
@@ -64,7 +64,7 @@ for (const crash of ['before TLS', 'after TLS', 'other keys', 'new key stored', 
     await data.close();
     const { peerId, formerKeys = [], firstPeerId, formerTls } = data.identity;
     t.same([state.host(1)?.peerId, firstPeerId, formerTls], [peerId, first, undefined]);
-    t.same(await provenFormer(peerId, formerKeys), [first]);
+    t.same(await provenFormerKeys(peerId, formerKeys), [first]);
     t.ok((await openTlsKeys(path))[0].key.equals(nextTls.key));
   });
 }

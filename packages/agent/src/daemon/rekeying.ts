@@ -14,7 +14,7 @@ import { hasCode } from '../base/files.ts';
 import type { DataDirectory } from '../store/data-directory.ts';
 import { identityToBytes } from '../transport/identity.ts';
 import type { PeerNode } from '../transport/node.ts';
-import { succeed } from '../transport/succession.ts';
+import { createSuccessor } from '../transport/succession.ts';
 import type { LoopShell } from './loop-shell.ts';
 
 /** Time limit in ms for each answer of the cluster. */
@@ -35,7 +35,7 @@ export interface RekeyingParts {
   readonly node: Pick<PeerNode, 'rekey'>;
   readonly journal: JournalPort;
   rotateTls(): Promise<unknown>;
-  /** Replaces all further keys, and prepares for the end of all connections. It may be repeated. */
+  /** Replaces all other keys, and prepares for the loss of all connections. It may be repeated. */
   beforePeerKey(limits: Limits): Promise<void>;
 }
 
@@ -63,7 +63,7 @@ export class Rekeying {
     await this.#running;
   }
 
-  /** The host's record, if it asks for new keys or has a former one. */
+  /** Returns the host's record if it asks for new keys, or still has the previous peer key. */
   #due(): Host | undefined {
     const { shell, hostId, data } = this.#parts;
     const host = shell.state.host(hostId);
@@ -102,7 +102,7 @@ export class Rekeying {
       await this.#replaceTlsKey();
       await this.#parts.beforePeerKey(limits);
       await this.#replacePeerKey();
-      // A proposal would be lost until the leader knows the new key.
+      // Report the new key in a later step. A proposal would be lost until the leader knows that key.
       return;
     }
     const to = data.identity.peerId;
@@ -111,7 +111,10 @@ export class Rekeying {
     journal.log('info', 'rekey.done', { from, to });
   }
 
-  /** Clients know only one key in advance. A second rotation for the same request would lock them out. */
+  /**
+   * Rotates the TLS key once per request, which the stored hash of the former keys ensures. Clients know only one key
+   * in advance, so a second rotation would lock them out.
+   */
   async #replaceTlsKey(): Promise<void> {
     const { data } = this.#parts;
     const { TLS_KEYS_FILE } = await import('../http/tls-keys.ts');
@@ -125,11 +128,11 @@ export class Rekeying {
     if (data.identity.formerTls === hash) await this.#parts.rotateTls();
   }
 
-  /** The new key and its proof are on the disk before anybody sees them. */
+  /** Replaces the peer key. The new key and its proof are on the disk before anybody sees them. */
   async #replacePeerKey(): Promise<void> {
     const { data, node, journal } = this.#parts;
     const { peerId, formerKeys, firstPeerId = peerId } = data.identity;
-    const next = await succeed({ peerId, privateKey: data.privateKey, formerKeys });
+    const next = await createSuccessor({ peerId, privateKey: data.privateKey, formerKeys });
     const privateKey = Buffer.from(identityToBytes(next)).toString('base64');
     await data.changeKey({ ...next, privateKey, firstPeerId, formerTls: undefined });
     await node.rekey(next).catch((error: unknown) => journal.fatal('rekey.failed', { message: describeError(error) }));

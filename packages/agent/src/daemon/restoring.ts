@@ -6,13 +6,19 @@ import type { JournalPort } from '@n3x/core/ports/journal';
 import type { RequestOptions } from '../api/calls/backend.ts';
 import { resticDirectory, resticHost } from '../backups/restic-host.ts';
 import type { AgentConfig } from '../config/config.ts';
-import { type PlannedRestore, planRestore, type Taker } from '../recovery/from-target.ts';
-import { findTrace } from './configured-membership.ts';
+import { type PlannedRestore, planRestore, type RestoringHost } from '../recovery/from-target.ts';
+import { findLeftover } from './configured-membership.ts';
 
-/** Part of a request's time limit for the repository. The answer must arrive before its client gives up. */
+/**
+ * Share of a request's time limit that reading the repository may take. The answer must arrive before the client gives
+ * up.
+ */
 const READ_SHARE = 0.8;
 
-/** The answer of a member. Throws `N3X_ALREADY_MEMBER`, unless its cluster was restored from this repository. */
+/**
+ * Answers a restore request on a host that is already a member. Throws `N3X_ALREADY_MEMBER`, unless the request repeats
+ * the restore that created its cluster.
+ */
 export function repeatedRestore(state: ClusterState | undefined, request: ClusterRestoreRequest): ClusterRestoreView {
   const cluster = state?.cluster;
   const last = cluster?.recoveries?.at(-1);
@@ -34,13 +40,13 @@ export function repeatedRestore(state: ClusterState | undefined, request: Cluste
 
 /** Plans the restore within the time limit of its request. Rejects with `N3xError`. */
 export async function planWithin(
-  host: Pick<Taker, 'host' | 'identity'> & { readonly config: AgentConfig; readonly journal: JournalPort },
+  host: Pick<RestoringHost, 'host' | 'identity'> & { readonly config: AgentConfig; readonly journal: JournalPort },
   request: ClusterRestoreRequest,
   { timeoutMs, signal }: Pick<RequestOptions, 'timeoutMs' | 'signal'>,
 ): Promise<PlannedRestore> {
   const { config, journal } = host;
   const restic = resticHost(config.name, resticDirectory(config.dataDir), journal);
-  const hasData = (await findTrace(config)) !== undefined;
+  const hasData = (await findLeftover(config)) !== undefined;
   const late = AbortSignal.timeout(Math.ceil(timeoutMs * READ_SHARE));
   try {
     return await planRestore({ ...host, restic, hasData }, request, AbortSignal.any([signal, late]));

@@ -11,7 +11,10 @@ export type ServiceState = 'READY=1' | 'STOPPING=1' | 'RELOADING=1' | 'WATCHDOG=
 /** How much more time each request gives during a long start or stop, and the interval between requests, in ms. */
 const EXTENSION_MS = 60_000;
 const EXTEND_EVERY_MS = 15_000;
-/** Starting a program may take long on a busy host. It must not be given up while systemd still waits for its message. */
+/**
+ * Time limit in ms for `systemd-notify`. It may start slowly on a busy host, and must not be killed while systemd still
+ * waits for its message.
+ */
 const CALL_TIMEOUT_MS = 60_000;
 
 /** The notification socket and the manager's settings. Tests may replace them. */
@@ -23,12 +26,15 @@ export interface ServiceManager {
 
 /** Reports a state if systemd started the daemon with a notification socket. Otherwise does nothing. */
 export async function notifyService(state: ServiceState, manager: ServiceManager): Promise<void> {
-  await tell(state === 'RELOADING=1' ? [state, `MONOTONIC_USEC=${process.hrtime.bigint() / 1000n}`] : [state], manager);
+  await sendNotification(
+    state === 'RELOADING=1' ? [state, `MONOTONIC_USEC=${process.hrtime.bigint() / 1000n}`] : [state],
+    manager,
+  );
 }
 
 /** Repeatedly asks for more time during a long start or stop, until the returned function is called. */
-export function askForPatience(manager: ServiceManager): () => void {
-  const ask = () => void tell([`EXTEND_TIMEOUT_USEC=${EXTENSION_MS * 1000}`], manager);
+export function keepExtendingTimeout(manager: ServiceManager): () => void {
+  const ask = () => void sendNotification([`EXTEND_TIMEOUT_USEC=${EXTENSION_MS * 1000}`], manager);
   const timer = setInterval(ask, EXTEND_EVERY_MS).unref();
   return () => clearInterval(timer);
 }
@@ -48,7 +54,7 @@ export function serveWatchdog(manager: ServiceManager): () => void {
   return () => clearInterval(timer);
 }
 
-async function tell(words: readonly string[], manager: ServiceManager): Promise<void> {
+async function sendNotification(words: readonly string[], manager: ServiceManager): Promise<void> {
   const socket = (manager.environment ?? process.env)['NOTIFY_SOCKET'];
   if (socket === undefined) return;
   // Other programs do not inherit the socket, but this one must report on behalf of the daemon.

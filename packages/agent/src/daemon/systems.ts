@@ -1,4 +1,4 @@
-/** The NixOS systems of this host from the API server's point of view. */
+/** Adapts the system driver, which manages this host's NixOS systems, for the API server. */
 import { Readable } from 'node:stream';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { HostSystems } from '../api/calls/backend.ts';

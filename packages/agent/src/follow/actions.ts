@@ -1,4 +1,4 @@
-/** Performs the actions of follows. */
+/** Performs the actions of a follow: fetches its branch, plans a commit, and sends the rollout and apply requests. */
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { guestsBefore, planCommit } from '@n3x/core/collection/commit-plan';
@@ -22,8 +22,17 @@ async function fetchBranch({ nix, dataDir, name: host }: FollowContext, follow: 
   return await fetchHead({ directory, user, host }, follow, signal);
 }
 
-/** A dry run of all requests finds the refusals of the API and of the follow's key, before anything has changed. */
-async function rehearse(context: FollowContext, follow: Follow, commit: string, plan: CommitPlan, signal: AbortSignal) {
+/**
+ * Sends the plan's apply requests as dry runs, to find out before any change whether the API or the follow's key would
+ * refuse them.
+ */
+async function dryRunPlan(
+  context: FollowContext,
+  follow: Follow,
+  commit: string,
+  plan: CommitPlan,
+  signal: AbortSignal,
+) {
   const common = { follow, commit, isDryRun: true };
   for (const [name, steps] of Map.groupBy(plan.steps, ({ collection }) => collection)) {
     const body = applyRequest(context.state(), follow, steps);
@@ -31,6 +40,7 @@ async function rehearse(context: FollowContext, follow: Follow, commit: string, 
   }
 }
 
+/** Evaluates the flake at `commit`, and returns the plan of its changes after a dry run. */
 async function plan(context: FollowContext, follow: Follow, commit: string, signal: AbortSignal): Promise<CommitPlan> {
   const state = context.state();
   const sources = clusterPins(state.cluster?.sources).map(({ role, ref, locked }) => [role, locked ?? ref]);
@@ -42,7 +52,7 @@ async function plan(context: FollowContext, follow: Follow, commit: string, sign
   const existing = follow.accepted === commit ? [] : guestsBefore(state, follow);
   const content = await readFlake({
     nix: { ...context.nix(), ...context.sources, ...Object.fromEntries(sources) },
-    // The next n3xd ends what is left of the programs that work below the state directory.
+    // After a restart, n3xd kills leftover programs that work below the state directory.
     directory: `${context.stateDir}/.`,
     imageBytes: Object.fromEntries(images),
     flake: pinned(follow.settings.flake, commit),
@@ -51,10 +61,11 @@ async function plan(context: FollowContext, follow: Follow, commit: string, sign
     signal,
   });
   const planned = await inSlices(planCommit(context.state(), follow, content, randomUUID), signal);
-  await rehearse(context, follow, commit, planned, signal);
+  await dryRunPlan(context, follow, commit, planned, signal);
   return planned;
 }
 
+/** Sends the request for the next apply step, or else creates the rollout. Returns whether anything changed. */
 async function request(context: FollowContext, type: 'rollout' | 'apply', follow: Changing, signal: AbortSignal) {
   const { change } = follow;
   const common = { follow, commit: change.commit, isDryRun: false };

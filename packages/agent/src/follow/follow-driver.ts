@@ -1,4 +1,7 @@
-/** The follow port. It loads its work only when a cluster follows a branch. */
+/**
+ * Implements the follow port: runs the actions of follows in the background. Their code loads only when a cluster
+ * follows a branch.
+ */
 import { N3xError } from '@n3x/core/base/errors';
 import type { FollowAction, FollowOutcome, FollowPort } from '@n3x/core/ports/follow';
 import { failedOutcome } from '../base/failure.ts';

@@ -1,4 +1,7 @@
-/** Fetches the branch of a follow with Git, and examines its head. Git runs as the user who evaluates flakes. */
+/**
+ * Fetches the branch of a follow into a local bare repository (the copy), and checks the ancestry and signature of its
+ * head. Git runs as the user who evaluates flakes.
+ */
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { branchOf } from '@n3x/core/model/follow/branch';
@@ -26,7 +29,10 @@ export interface GitPlace {
   readonly host: string;
 }
 
-/** Git's own account of a failure. ssh says why a login has failed before Git's general advice. */
+/**
+ * Describes why a program failed, from the first two lines of its stderr. ssh prints the cause of a failed login there,
+ * before Git's general advice.
+ */
 function causeOf({ spawnError, timedOut, stderr }: RunResult, program: string): string {
   if (spawnError !== undefined) return `${program} cannot be run (${spawnError})`;
   if (timedOut) return 'the server did not answer in time';
@@ -77,7 +83,7 @@ class Git {
     );
   }
 
-  /** Whether Git exits with 0. It answers no with 1, and any other end is a failure. */
+  /** Runs a Git command that answers yes (exit code 0) or no (1). Throws for any other result. */
   async asks(what: string, ...args: readonly string[]): Promise<boolean> {
     const result = await this.run(['git', ...args]);
     if (result.code !== 0 && result.code !== 1) throw this.failure(what, result);
@@ -139,7 +145,10 @@ async function update(git: Git, flake: string): Promise<Pick<FetchedHead, 'commi
   return head;
 }
 
-/** The copy has the whole history of the head, so a base that it lacks is no ancestor. */
+/**
+ * Whether `commit` is `base` or descends from it. True without a base. The copy has the whole history of the head, so a
+ * base that it lacks cannot be an ancestor.
+ */
 async function descends(git: Git, commit: string, base: string | undefined): Promise<boolean> {
   if (base === undefined || base === commit) return true;
   const what = 'read the history of the branch';
@@ -147,6 +156,7 @@ async function descends(git: Git, commit: string, base: string | undefined): Pro
   return await git.asks(what, 'merge-base', '--is-ancestor', base, commit);
 }
 
+/** Whether the commit has a valid ssh signature from `signers`, the content of an allowed signers file. */
 async function isSigned(git: Git, commit: string, signers: string | undefined): Promise<boolean> {
   if (signers === undefined) return false;
   // Git's user can read this directory, and cannot change it.

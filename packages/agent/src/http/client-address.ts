@@ -3,7 +3,10 @@ import { BlockList, isIPv4 } from 'node:net';
 import { addressBytes, plainAddress } from '@n3x/serve/plain-address';
 import type { AddressRange } from '../config/remote-keys.ts';
 
-/** One text for all addresses of one party. With IPv6, a single machine can use a whole /64. */
+/**
+ * Returns a key that groups the addresses of one client: the IPv4 address, or the /64 prefix, because one machine can
+ * use a whole IPv6 /64.
+ */
 export function partyOf(plain: string): string {
   return addressBytes(plain).toString('hex', 0, 8);
 }
@@ -21,8 +24,9 @@ export class Proxies {
   }
 
   /**
-   * The client of a request from the plain address `peer`. Each proxy appends its own peer to `X-Forwarded-For`, so the
-   * last address that is no proxy counts. The client may have invented all before it.
+   * Returns the client's address for a request from `peer`, a normalised IP address. Each proxy appends its own peer to
+   * `X-Forwarded-For`, so the client is the last address that is not a trusted proxy. The client may have forged all
+   * entries before it.
    */
   clientOf(peer: string, forwardedFor: string | undefined): string {
     let client = peer;

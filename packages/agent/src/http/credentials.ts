@@ -1,4 +1,4 @@
-/** The certificate that a host shows: its own, or one from a CA. */
+/** Provides the TLS certificate that a host presents: self-made, or issued by a CA and read from files. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
 import { N3xError } from '@n3x/core/base/errors';
@@ -30,7 +30,8 @@ export function ownCredentials(keys: TlsKeys, names: readonly string[], before?:
   return { cert: serverCertificate(key, names), key: keyText(key), pins, certificates, names: names.join() };
 }
 
-async function configured<T>(problem: string, work: () => T | Promise<T>): Promise<T> {
+/** Runs `work`, and turns any error into `N3X_CONFIG` with the message `problem`. */
+async function orConfigError<T>(problem: string, work: () => T | Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (cause) {
@@ -39,7 +40,7 @@ async function configured<T>(problem: string, work: () => T | Promise<T>): Promi
 }
 
 function readPem(setting: string, path: string): Promise<string> {
-  return configured(`${setting}: cannot read ${path}`, async () => {
+  return orConfigError(`${setting}: cannot read ${path}`, async () => {
     const found = await stat(path);
     if (!found.isFile() || found.size > FILE_BYTES_MAX) throw new Error('it must be a file of at most 64 KiB');
     return await readSmallText(path);
@@ -54,11 +55,11 @@ export async function issuedCredentials(
   const cert = await readPem('api.certificate_file', files.certificate);
   const key = await readPem('api.key_file', files.key);
   if (before?.cert === cert && before.key === key) return before;
-  const issued = await configured(`api.certificate_file: ${files.certificate} must hold certificates in PEM`, () => {
+  const issued = await orConfigError(`api.certificate_file: ${files.certificate} must hold certificates in PEM`, () => {
     createSecureContext({ cert });
     return new X509Certificate(cert);
   });
-  const secret = await configured(`api.key_file: ${files.key} must hold a key in PEM, without a passphrase`, () =>
+  const secret = await orConfigError(`api.key_file: ${files.key} must hold a key in PEM, without a passphrase`, () =>
     createPrivateKey(key),
   );
   if (!issued.checkPrivateKey(secret)) {

@@ -1,9 +1,15 @@
-/** Keeps web pages out. A browser reaches every listener, even the socket once `ssh -L` forwards a port to it. */
+/**
+ * Refuses requests that foreign web pages make through a browser. A browser can reach every listener, even the Unix
+ * socket once `ssh -L` forwards a port to it.
+ */
 import type { IncomingHttpHeaders } from 'node:http';
 import { isIP } from 'node:net';
 import { N3xError } from '@n3x/core/base/errors';
 
-/** Whether a stranger's DNS could have led a browser here. Public names have a dot. */
+/**
+ * Whether the `Host` header is a public DNS name that this host does not own, as in DNS rebinding. Public names have a
+ * dot.
+ */
 function isForeign(host: string, hasName: (name: string) => boolean): boolean {
   if (!host.includes('.')) return false;
   const name = host
@@ -34,7 +40,10 @@ export function refuseCrossSite(headers: IncomingHttpHeaders, hasName: (name: st
   }
 }
 
-/** The same for a file of the web page. A link on any site may lead to it, but only into a separate window. */
+/**
+ * Like {@link refuseCrossSite}, for a file of the web UI. Any site may link to the file as a top-level page, but may
+ * not embed it.
+ */
 export function refuseEmbedding(headers: IncomingHttpHeaders, hasName: (name: string) => boolean): void {
   refuseCrossSite(headers['sec-fetch-dest'] === 'document' ? { host: headers.host } : headers, hasName);
 }

@@ -31,6 +31,7 @@ function urlOf(name: string, port: number): string {
   return `https://${isIP(name) === 6 ? `[${name}]` : name}:${port}`;
 }
 
+/** The IP addresses or DNS names in the host's announced multiaddrs. */
 function announced({ addresses }: Situation): string[] {
   return addresses.map((address) => address.split('/')[2] ?? '');
 }
@@ -51,7 +52,7 @@ export function ownUrls(situation: Situation, ports: RemoteConfig['listen'], cer
   const namesAt = (host: string): readonly string[] => {
     if (certified.length > 0) return certified;
     if (!isWildcard(host)) return [host];
-    // The cluster's address leads to a host with another key soon.
+    // Leave out the cluster's address, because it can move to a host with another TLS key.
     const all = [...announced(situation), ...config.names].filter((name) => name !== clusterAddress);
     return all.filter((name) => isIP(name) === 0 || isIP(name) === isIP(host));
   };

@@ -1,4 +1,7 @@
-/** A host's own TLS keys. Both are in one file, so that a rotation is one rename. */
+/**
+ * Stores and rotates a host's own TLS keys, the current one and the next one. Both are in one file, so that a rotation
+ * is one rename.
+ */
 
 import { createPrivateKey, generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
@@ -13,6 +16,7 @@ export const TLS_KEYS_FILE = 'tls-keys.pem';
 
 interface TlsKey {
   readonly key: KeyObject;
+  /** The key's CA certificate in PEM, which clients put in their CA files. */
   readonly anchor: string;
 }
 

@@ -1,12 +1,12 @@
-/** Connections that have not shown a valid key yet. */
+/** Limits the connections that have not presented a valid API key yet. */
 import { partyOf } from './client-address.ts';
 
 /** Maximum number of connections of unauthenticated clients, and the time in ms that each has from its first packet to a valid key. */
 export const UNAUTHENTICATED_LIMITS = { connections: 64, timeMs: 10_000 };
 
 /**
- * Limits the number and the time of unauthenticated clients. Every user begins as one, so a new connection is never refused. It
- * replaces the oldest one of the address that has the most.
+ * Limits how many unauthenticated connections exist, and for how long. Every user's connection begins unauthenticated,
+ * so a new one is never refused. Instead, the oldest connection of the address with the most connections is closed.
  */
 export class UnauthenticatedConnections {
   readonly #limits: typeof UNAUTHENTICATED_LIMITS;
@@ -17,7 +17,10 @@ export class UnauthenticatedConnections {
     this.#limits = limits;
   }
 
-  /** Adds a connection from a plain address. Call the result when it shows a key or closes. */
+  /**
+   * Tracks a connection from a normalised IP address. `cut` closes it. Call the returned function when it presents a
+   * valid key or closes.
+   */
   add(address: string, cut: () => void): () => void {
     const release = (): void => {
       clearTimeout(timer);

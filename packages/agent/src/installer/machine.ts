@@ -59,7 +59,7 @@ export async function fetchClosure(server: StorePeer, path: string, root?: strin
   }
 }
 
-/** The action `layOut`. */
+/** Partitions, formats and mounts the disks with the layout's disko script. */
 export async function layOut({ script, devices }: InstallerAction & { type: 'layOut' }): Promise<void> {
   await rm(LINKS, { recursive: true, force: true });
   for (const folder of [LINKS, ROOT]) await mkdir(folder, { recursive: true });
@@ -67,7 +67,10 @@ export async function layOut({ script, devices }: InstallerAction & { type: 'lay
   await run('disko', [script]);
 }
 
-/** Makes a folder of the new host. A link on a disk that was not wiped may lead out of it. */
+/**
+ * Creates a folder of the new host, and returns its real path. Throws if that is not on a disk of the layout: a symlink
+ * on a disk that was not wiped may lead elsewhere.
+ */
 async function folderOnDisk(path: string): Promise<string> {
   await mkdir(join(ROOT, path), { recursive: true });
   const real = await realpath(join(ROOT, path));
@@ -76,7 +79,10 @@ async function folderOnDisk(path: string): Promise<string> {
   return real;
 }
 
-/** The action `write`. */
+/**
+ * Installs the new host on the mounted disks: its granted files, its system (unless it boots from the network), its
+ * identity and its join token.
+ */
 export async function writeHost(
   { order, grant }: InstallerAction & { type: 'write' },
   server: StorePeer,
@@ -108,15 +114,18 @@ export async function writeHost(
   await releaseDisks(order);
 }
 
-/** Unmounts what is mounted of a layout. The new host would refuse a ZFS pool that another system has open. */
+/**
+ * Unmounts a layout's file systems and exports its ZFS pools. The new host would refuse a pool that another system has
+ * open.
+ */
 export async function releaseDisks({ layout }: InstallOrder): Promise<void> {
-  const holds = async (...argv: [string, ...string[]]) =>
+  const succeeds = async (...argv: [string, ...string[]]) =>
     (await exec(argv, { timeoutMs: STEP_MS, env: toolEnvironment() })).code === 0;
   for (const path of layout.mounts.toSorted().map((mount) => join(ROOT, mount))) {
-    if (await holds('mountpoint', '--quiet', path)) await run('umount', ['umount', '--recursive', path]);
+    if (await succeeds('mountpoint', '--quiet', path)) await run('umount', ['umount', '--recursive', path]);
   }
   for (const pool of layout.pools.flatMap((one) => /^zfs:(.+)/.exec(one)?.[1] ?? [])) {
-    if (await holds('zpool', 'list', pool)) await run('zpool export', ['zpool', 'export', pool]);
+    if (await succeeds('zpool', 'list', pool)) await run('zpool export', ['zpool', 'export', pool]);
   }
 }
 

@@ -1,4 +1,7 @@
-/** `n3xd installer`: reports a machine to its boot servers, and carries out the order for its key. */
+/**
+ * `n3xd installer`: reports a machine to its boot servers, and carries out the install order that a server has for the
+ * machine's key.
+ */
 
 import { setTimeout } from 'node:timers/promises';
 import { describeError, N3xError } from '@n3x/core/base/errors';
@@ -16,7 +19,7 @@ const REPORT_MS = 3_000;
 /** Time in ms between two polls of an idle machine, each of which shows its code again. */
 const POLL_MS = 15_000;
 
-const SAYS = {
+const PROGRESS_TEXTS = {
   fetch: 'fetches its layout',
   look: 'checks its disks',
   layOut: 'lays out its disks',
@@ -28,7 +31,10 @@ function say(line: string): void {
   process.stdout.write(`n3x: ${line}\n`);
 }
 
-/** Addresses by key. Any server could order a wipe, so one without a key is refused. */
+/**
+ * Returns the addresses of the boot servers by their keys, from `given` or else the kernel command line. Any server
+ * could order a wipe, so an address without a key is refused.
+ */
 async function serversOf(given: readonly string[] | undefined): Promise<Map<string, string[]>> {
   const words =
     given ??
@@ -48,6 +54,7 @@ async function serversOf(given: readonly string[] | undefined): Promise<Map<stri
   return servers;
 }
 
+/** Does the I/O for the `Installer` state machine: reports to the servers, and performs the actions that it returns. */
 class Shell {
   readonly #installer = new Installer();
   readonly #identity: Identity;
@@ -59,7 +66,7 @@ class Shell {
     this.#machine = machine;
   }
 
-  /** Disks may be plugged in or out while it waits. */
+  /** While idle, prints the machine's code and reads its hardware again, because disks may be plugged in or out. */
   async watch(): Promise<never> {
     for (; ; await setTimeout(POLL_MS)) {
       if (this.#isBusy) continue;
@@ -68,7 +75,10 @@ class Shell {
     }
   }
 
-  /** Reports go on during the work, so the server knows that the machine has not restarted. */
+  /**
+   * Reports to one boot server for ever, and starts the actions that follow from its answers. Reports continue during
+   * the work, so the server knows that the machine has not restarted.
+   */
   async talk(link: BootServerLink): Promise<never> {
     for (let shownError = ''; ; await setTimeout(REPORT_MS)) {
       try {
@@ -96,7 +106,7 @@ class Shell {
     this.#isBusy = true;
     for (let action: InstallerAction | undefined = first; action !== undefined; ) {
       const now: InstallerAction = action;
-      say(`${now.order.name} ${SAYS[now.type]}`);
+      say(`${now.order.name} ${PROGRESS_TEXTS[now.type]}`);
       try {
         await this.#perform(now, link);
         action = this.#installer.done(

@@ -1,4 +1,4 @@
-/** The scripts for iPXE. */
+/** Generates the iPXE scripts that a boot server sends to machines. */
 
 import { bootServers, type Serving } from '@n3x/core/machine/netboot/images';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -9,9 +9,9 @@ import { storeHashOf } from '@n3x/core/model/netboot/boot-image';
 const SERVERS_MAX = 3;
 const ADDRESSES_MAX = 2;
 
-/** Asks again with the MAC. */
+/** The first script. It makes iPXE request the real one, with its MAC and architecture in the URL. */
 export const FIRST_SCRIPT = `#!ipxe\nchain --replace --autofree /boot/\${netX/mac:hexhyp}/\${buildarch}\n`;
-/** UEFI takes its next boot device only after a failure. */
+/** Boots from the local disk. It exits with 1, because UEFI tries its next boot device only after a failure. */
 export const DISK_SCRIPT = '#!ipxe\nexit 1\n';
 
 /** The addresses of a boot server, with its key. */
@@ -19,7 +19,10 @@ export function serverAddresses({ addresses, peerId }: Host): string[] {
   return addresses.slice(0, ADDRESSES_MAX).map((address) => `${address}/p2p/${peerId}`);
 }
 
-/** The words that tell an installer its servers. `near` is the address at which it has reached this one. */
+/**
+ * Returns the kernel parameters that name an installer's boot servers, this host first. `near` is the IP address at
+ * which the machine reached this host.
+ */
 export function installerParams(state: ClusterState, hostId: number, near: string): string[] {
   const servers = bootServers(state).sort((a, b) => Number(b.id === hostId) - Number(a.id === hostId));
   const all = servers.slice(0, SERVERS_MAX).flatMap(serverAddresses);
@@ -27,13 +30,16 @@ export function installerParams(state: ClusterState, hostId: number, near: strin
   return [...new Set([...nearest, ...all])].map((address) => `n3x.server=${address}`);
 }
 
-/** Boots an image from the first server that sends it, beginning with this one. If none does, the machine starts again. */
+/**
+ * Returns a script that boots the image from the first server that delivers it, trying this host first. If all fail,
+ * the machine reboots. `more` holds extra kernel parameters.
+ */
 export function bootScript(from: readonly Serving[], hostId: number, more: readonly string[] = []): string {
   const rank = ({ host }: Serving): number => (host.id === hostId ? 2 : Number(host.reachable));
   const attempts = from
     .toSorted((a, b) => rank(b) - rank(a))
     .map(({ host, url, built }) => {
-      // Without a quorum, the state may have an old address of this server.
+      // Use a relative URL for this host: without a quorum, the state may hold an outdated address for it.
       const folder = `${host.id === hostId ? '' : url}/images/${storeHashOf(built.path)}`;
       const params = ['initrd=initrd', built.params, ...more].join(' ');
       return `kernel --timeout 60000 ${folder}/kernel ${params} && initrd --timeout 60000 ${folder}/initrd && boot ||\nimgfree`;

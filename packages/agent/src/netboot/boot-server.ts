@@ -1,4 +1,7 @@
-/** The netboot port. Only a host with `netboot.interface` loads this folder. */
+/**
+ * Implements the netboot port: builds boot images, runs the HTTP server and the DHCP proxy, and answers installers.
+ * Only a host with `netboot.interface` loads this folder.
+ */
 import type { Server } from 'node:http';
 import { networkInterfaces } from 'node:os';
 import { dirname } from 'node:path';
@@ -31,19 +34,19 @@ export class BootServer implements NetbootPort {
     this.builds = new NetbootBuilds(host);
   }
 
-  /** Ends the builds that an earlier n3xd has left. */
+  /** Creates the server, and kills the builds that an earlier n3xd left running. */
   static async create(host: BootServerHost): Promise<BootServer> {
     const server = new BootServer(host);
     await endStrayBuilds(dirname(server.builds.directory));
     return server;
   }
 
-  /** Begins to listen to installers. One from a USB stick may come at any time. */
+  /** Starts to accept reports from installers. An installer booted from a USB stick may connect at any time. */
   async start(): Promise<void> {
     this.#closeDesk = await serveInstallers(this.#host.node, this.#desk);
   }
 
-  /** The machines that it hears. */
+  /** The machines whose installers have reported recently. */
   machines(): Discovered[] {
     return this.#desk.sightings.list(performance.now());
   }
@@ -71,16 +74,17 @@ export class BootServer implements NetbootPort {
     for (const token of this.#running.keys()) this.cancel(token);
     await Promise.all([...this.#running.values()].map(({ done }) => done));
     await this.#closeDesk?.();
-    await this.#moveTo(undefined);
+    await this.#resetListeners(undefined);
   }
 
+  /** Starts or stops the HTTP server and the DHCP proxy. If `roots` is given, it keeps only those builds. */
   async #serve({ isOn, roots }: NetbootAction & { type: 'serve' }): Promise<NetbootOutcome> {
     const { config } = this.#host;
     const missing = roots && (await this.builds.keep(roots));
     const address = isOn
       ? networkInterfaces()[config.interface]?.find(({ family }) => family === 'IPv4')?.address
       : undefined;
-    if (address !== this.#address) await this.#moveTo(address);
+    if (address !== this.#address) await this.#resetListeners(address);
     if (!isOn) return { type: 'serve', url: undefined, missing };
     if (address === undefined) throw new Error(`${config.interface} has no IPv4 address: check netboot.interface`);
     const url = `http://${address}:${config.port}`;
@@ -89,7 +93,8 @@ export class BootServer implements NetbootPort {
     return { type: 'serve', url, missing };
   }
 
-  async #moveTo(address: string | undefined): Promise<void> {
+  /** Stops the HTTP server and the DHCP proxy, and records the address for their next start. */
+  async #resetListeners(address: string | undefined): Promise<void> {
     await this.#proxy?.stop();
     this.#http?.close().closeAllConnections();
     this.#address = address;

@@ -1,4 +1,4 @@
-/** Asks Nix about installers and classes, and builds them. Methods reject with a `DriverFailure` or a system error. */
+/** Evaluates and builds installers and classes with Nix. Methods reject with a `DriverFailure` or a system error. */
 
 import { join } from 'node:path';
 import { builtImageSchema } from '@n3x/core/model/netboot/boot-image';
@@ -36,7 +36,7 @@ export class NetbootBuilds {
     this.#nix = new HostConfiguration({ places, hostName: () => host.name, nix: () => host.nix() });
   }
 
-  /** The flake with its revision, and the first of these configurations that it has. */
+  /** Locks the flake to its current revision, and returns it with the first of `configurations` that it defines. */
   async lock(
     ref: string,
     configurations: readonly string[],
@@ -46,7 +46,7 @@ export class NetbootBuilds {
     return { flake, name: await this.#nix.choose(flake, configurations, { signal }) };
   }
 
-  /** Evaluates, and builds nothing. */
+  /** Evaluates the disk layout of a configuration, without building anything. */
   async layout(of: { flake: string; name: string }, signal: AbortSignal): Promise<DiskLayout> {
     const text = await this.#nix.ask({ ...of, part: 'n3xLayout', module: CLASS }, ['eval', '--json'], { signal });
     return checked(diskLayoutSchema, JSON.parse(text), `the layout of ${of.name}`);
@@ -65,7 +65,10 @@ export class NetbootBuilds {
     return { type, built, layout };
   }
 
-  /** Leaves all other builds to the garbage collector. Returns the roots that do not exist. */
+  /**
+   * Removes every GC root that is not in `roots`, which leaves those builds to the garbage collector. Returns the names
+   * in `roots` that do not exist.
+   */
   async keep(roots: readonly string[]): Promise<string[]> {
     const found = await namesIn(this.directory);
     for (const name of found) {

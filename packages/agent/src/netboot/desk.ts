@@ -1,4 +1,7 @@
-/** Answers installers. */
+/**
+ * The desk is the part of a boot server that takes the reports of installers, and answers with install orders, join
+ * tokens and store paths.
+ */
 
 import { randomBytes } from 'node:crypto';
 import type { Duplex } from 'node:stream';
@@ -18,7 +21,7 @@ import { hashTokenSecret } from '../transport/join-server.ts';
 import type { BootServerHost } from './host.ts';
 import { MachineSightings } from './sightings.ts';
 
-/** Anybody may report here. Only an accepted key gets an answer with any content. */
+/** Any machine may report, but only one whose key was accepted for an install gets a non-empty answer. */
 export class Desk implements InstallerDesk {
   readonly sightings = new MachineSightings((peerId) => this.isAccepted(peerId));
   readonly #host: BootServerHost;
@@ -52,6 +55,10 @@ export class Desk implements InstallerDesk {
     void serveStore(duplex, { nix: this.#host.nix(), directory: this.#host.dataDir, mayServe });
   }
 
+  /**
+   * Records the installer's progress in the log, if the report calls for it. Returns the grant, a join token and the
+   * secret files, if the command stored the new token.
+   */
   async #record(report: InstallerReport, peerId: string): Promise<InstallerAnswer['grant']> {
     const host = this.#host;
     const token = makeToken(randomBytes(TOKEN_RANDOM_BYTES), host.state().cluster?.id ?? '', host.tokenAddresses());
@@ -71,6 +78,7 @@ export class Desk implements InstallerDesk {
     return values?.['tokenId'] === token.id ? { token: encodeToken(token), files } : undefined;
   }
 
+  /** Decrypts the secrets that the install writes to the new host. Returns them in base64, by path. */
   async #files(peerId: string): Promise<Record<string, string>> {
     const state = this.#host.state();
     const files: Record<string, string> = {};

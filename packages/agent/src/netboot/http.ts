@@ -16,6 +16,10 @@ import { IPXE_FILES } from './proxy-dhcp.ts';
 const CONNECTIONS_MAX = 256;
 const IDLE_MS = 60_000;
 
+/**
+ * Chooses what a machine boots, and returns the iPXE script. If a trial boot cannot be recorded in the log, the machine
+ * gets its regular image.
+ */
 async function scriptFor(host: BootServerHost, mac: string, arch: string, near: string): Promise<string> {
   // iPXE on a BIOS says i386, whatever the processor is.
   const choice = chooseBoot(host.state(), mac, arch === 'arm64' ? 'aarch64-linux' : 'x86_64-linux', Date.now());

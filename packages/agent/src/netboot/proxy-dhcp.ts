@@ -1,4 +1,7 @@
-/** dnsmasq as a proxy beside the network's own DHCP server. It gives out no addresses, only the way to iPXE and to n3xd. */
+/**
+ * Runs dnsmasq as a DHCP proxy beside the network's own DHCP server. It assigns no addresses, and only tells machines
+ * where to get iPXE and n3xd's boot script.
+ */
 
 import { once } from 'node:events';
 import { execPiped, Tail } from '../base/exec.ts';
@@ -12,7 +15,10 @@ export const IPXE_FILES = { 0: 'undionly.kpxe', 7: 'snponly.efi', 9: 'snponly.ef
 /** The same for firmware that boots over HTTP. */
 const OVER_HTTP = { 16: IPXE_FILES[7], 19: IPXE_FILES[11] };
 
-/** The options of dnsmasq. They name no machine, because a restart would end a boot that is under way. */
+/**
+ * Returns the options of dnsmasq. They list no individual machines, because a change would need a restart, which would
+ * break a boot in progress.
+ */
 export function proxyOptions(config: NetbootConfig, address: string, url: string): string[] {
   return [
     ...[
@@ -47,10 +53,10 @@ export interface ProxyDhcp {
   stop(): Promise<void>;
 }
 
-/** Resolves once it listens. Rejects with its last words. */
+/** Starts dnsmasq, and resolves once it listens. Rejects with a line of its stderr if it exits first. */
 export async function startProxyDhcp(options: readonly string[]): Promise<ProxyDhcp> {
   const child = execPiped([...SCRIPT, ...options]);
-  const said = new Tail(1024);
+  const stderr = new Tail(1024);
   const started = Promise.withResolvers<boolean>();
   const ended = once(child, 'close').then(
     () => false,
@@ -58,12 +64,12 @@ export async function startProxyDhcp(options: readonly string[]): Promise<ProxyD
   );
   child.stdin.on('error', () => undefined);
   child.stderr.on('data', (chunk: Buffer) => {
-    said.add(chunk);
+    stderr.add(chunk);
     if (chunk.includes('started, version')) started.resolve(true);
   });
   using _timer = setTimeout(() => child.kill('SIGKILL'), START_MS);
   if (!(await Promise.race([started.promise, ended])))
-    throw new Error(said.text().trim().split('\n')[0] || 'dnsmasq did not start');
+    throw new Error(stderr.text().trim().split('\n')[0] || 'dnsmasq did not start');
   return {
     isRunning: () => child.exitCode === null && child.signalCode === null,
     async stop() {

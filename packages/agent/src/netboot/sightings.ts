@@ -1,4 +1,7 @@
-/** The machines that a boot server has heard lately. They are in memory only, so non-members cannot grow the log. */
+/**
+ * Tracks the machines that have recently reported to a boot server. The list is in memory only, so non-members cannot
+ * grow the log.
+ */
 
 import type { Discovered } from '@n3x/core/api/netboot-routes';
 import { INSTALLER_SILENCE_MS } from '@n3x/core/model/netboot/install';
@@ -7,7 +10,10 @@ import { INSTALLER_SILENCE_MS } from '@n3x/core/model/netboot/install';
 export const UNACCEPTED_MAX = 64;
 export const PER_ADDRESS_MAX = 8;
 
-/** A full list refuses new keys, so a flood does not push out a machine that is already there. */
+/**
+ * A sighting is a machine's latest report. A full list ignores new unaccepted keys, so a flood cannot push out a
+ * machine that is already listed.
+ */
 export class MachineSightings {
   readonly #all = new Map<string, { readonly machine: Discovered; readonly atMs: number }>();
   readonly #isAccepted: (peerId: string) => boolean;
@@ -24,7 +30,7 @@ export class MachineSightings {
     if (hasRoom || this.#isAccepted(machine.peerId)) this.#all.set(machine.peerId, { machine, atMs: nowMs });
   }
 
-  /** In the order of their first reports. */
+  /** Drops the machines that have fallen silent, and returns the rest in the order of their first reports. */
   list(nowMs: number): Discovered[] {
     for (const [peerId, { atMs }] of this.#all) if (nowMs - atMs > INSTALLER_SILENCE_MS) this.#all.delete(peerId);
     return [...this.#all.values()].map(({ machine }) => machine);

@@ -1,6 +1,7 @@
 /**
- * Lets builds wait for memory. A build that would run alone never waits, because nothing says that memory will become
- * free. If it does not fit, the kernel ends it before any guest (`nix-calls.ts`).
+ * Delays builds until the host has enough free memory. A build that would run alone never waits, because there is no
+ * reason to expect memory to become free. If it runs out of memory, the kernel kills it before any guest
+ * (`nix-calls.ts`).
  */
 import { freemem } from 'node:os';
 import { formatSizeMib } from '@n3x/core/model/quantity';
@@ -12,37 +13,40 @@ const BUILD_MIB = 1024;
 /** Time in ms between two polls of the memory while a build waits. */
 const POLL_MS = 2_000;
 
-/** The memory of a host's builds. */
+/** Admits a host's builds according to its free memory. */
 export class BuildRoom {
   readonly #onChange: () => void;
   readonly #availableMib: () => number;
   /** One build at a time looks at the memory, in order of arrival. */
-  readonly #door = new Slots(1);
+  readonly #queue = new Slots(1);
   readonly #waiting = new Set<string>();
   #running = 0;
   #wake: (() => void) | undefined;
 
-  /** `onChange` is called when a build begins or ends to wait. */
+  /** `onChange` is called when a build starts or stops waiting. */
   constructor(onChange: () => void, availableMib = (): number => freemem() / 1_048_576) {
     this.#onChange = onChange;
     this.#availableMib = availableMib;
   }
 
-  /** The VM, with the reason why its build waits if it does. */
+  /** Returns the VM with `buildWaits` set if its build is waiting for memory, and otherwise unchanged. */
   explained(vm: ObservedVm): ObservedVm {
     if (!this.#waiting.has(vm.name)) return vm;
     const lack = `its host has less than ${formatSizeMib(BUILD_MIB)} of free memory per build`;
     return { ...vm, buildWaits: `waits for another build to end: ${lack}` };
   }
 
-  /** Builds that have begun may not have taken their memory yet, so they count in full. */
-  get #hasRoom(): boolean {
+  /**
+   * Whether there is memory for one more build. Running builds count in full, because they may not have allocated their
+   * memory yet.
+   */
+  get #hasMemory(): boolean {
     return this.#running === 0 || this.#availableMib() >= (this.#running + 1) * BUILD_MIB;
   }
 
-  /** Runs the build of a VM once there is room. Rejects with the signal's reason if that fires first. */
+  /** Runs the build of a VM once there is enough memory. Rejects with the signal's reason if that fires first. */
   async run<T>(vm: string, work: () => Promise<T>, signal: AbortSignal): Promise<T> {
-    if (this.#waiting.size === 0 && this.#hasRoom) this.#running += 1;
+    if (this.#waiting.size === 0 && this.#hasMemory) this.#running += 1;
     else await this.#wait(vm, signal);
     try {
       return await work();
@@ -56,8 +60,8 @@ export class BuildRoom {
     this.#waiting.add(vm);
     this.#onChange();
     try {
-      await this.#door.run(async () => {
-        while (!this.#hasRoom) await this.#pause(signal);
+      await this.#queue.run(async () => {
+        while (!this.#hasMemory) await this.#pause(signal);
         this.#running += 1;
       }, signal);
     } finally {

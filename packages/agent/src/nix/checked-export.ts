@@ -1,9 +1,9 @@
 /**
- * Checks a source from a host that is not trusted. `nix-store --import` takes any content under any path, so Nix sees no
- * byte before the hash is right.
+ * Verifies the Nix export of a source from an untrusted host. `nix-store --import` accepts any content under any path,
+ * so Nix gets no byte until the hash has been verified.
  *
- * The export of one path is: 1, its archive, a magic number, the path, its references, its deriver, 0, 0. Numbers have 64
- * bits. A text is its length and its bytes, padded to 64 bits.
+ * The export of one path is: 1, its archive, a magic number, the path, its references, its deriver, 0, 0. Numbers have
+ * 64 bits. A string is its length and its bytes, padded to 64 bits.
  */
 
 import { createHash, randomUUID } from 'node:crypto';
@@ -14,9 +14,9 @@ import { mkdir, open, rm, statfs } from '../base/disk.ts';
 const MAGIC = 0x4558494e;
 const NUMBER_BYTES = 8;
 const CHUNK_BYTES = 1_048_576;
-/** Room in bytes for all that follows the archive. */
+/** Maximum size in bytes of everything that follows the archive. */
 const TAIL_BYTES = 1024;
-/** A source may have this many bytes, and this share of the free disk space. */
+/** The maximum size of a source: in bytes, and as a share of the free disk space. */
 const SOURCE_BYTES = 4 * 2 ** 30;
 const FREE_SHARE = 1 / 3;
 
@@ -26,12 +26,12 @@ function numbers(...values: readonly number[]): Buffer {
   return bytes;
 }
 
-/** An export has other content than the wanted one. */
+/** An export's content does not have the expected hash. */
 export class WrongHash extends Error {}
 
 /**
- * Reads an export into a file without a name in `directory`. Rejects unless it has the wanted content. Otherwise `take`
- * gets an export of nothing but that content.
+ * Buffers an export in an unlinked file in `directory`, and rejects unless its archive matches `narHash`. Then passes
+ * `take` a rebuilt export with only that archive: no references and no deriver.
  */
 export async function withCheckedExport(
   sent: Readable,

@@ -45,9 +45,9 @@ export function readMetadata(ref: string, printed: string): LockedFlake | undefi
   // Nix 2.8 takes no `dir` with `path:`.
   const stored = locked.dir === undefined && !/[?&]dir=/.test(url) ? storedRef(path, locked) : undefined;
   const isLocked = /[?&](?:rev|narHash)=|\/[0-9a-f]{40}(?:[?]|$)/.test(url);
-  // Before Nix 2.29 the address lacks the server of GitHub Enterprise.
-  const isElsewhere = locked.host !== undefined && !/[?&]host=/.test(url);
-  const address = isElsewhere ? `${url}${query({ host: locked.host }, url.includes('?'))}` : url;
+  // Before Nix 2.29 the URL omits the host of a GitHub Enterprise server.
+  const lacksHost = locked.host !== undefined && !/[?&]host=/.test(url);
+  const address = lacksHost ? `${url}${query({ host: locked.host }, url.includes('?'))}` : url;
   const pin = pinSchema.safeParse({
     ref,
     ...(isLocked ? { locked: address } : {}),
@@ -57,15 +57,15 @@ export function readMetadata(ref: string, printed: string): LockedFlake | undefi
 }
 
 /**
- * Like {@link readMetadata}, for an input of a flake that n3x writes. Its `stored` is the same text on every host, and
- * has a `dir` if the flake is not at the top of its source.
+ * Like {@link readMetadata}, for an input of a flake that n3x writes. The pin's `stored` is identical on every host,
+ * and has a `dir` if the flake is not at the top of its source.
  */
 export function readInput(ref: string, printed: string): Pin | undefined {
   const metadata = metadataSchema.safeParse(parseJson(printed));
   if (!metadata.success) return undefined;
   const { path, url, locked } = metadata.data;
   const isDirectory = locked.type === 'path';
-  // The time of a directory differs between hosts, so only a time in the reference counts.
+  // A directory's modification time differs between hosts, so only a `lastModified` in the reference is used.
   const stated = parameter(ref, 'lastModified');
   const lastModified = !isDirectory ? locked.lastModified : stated === undefined ? undefined : Number(stated);
   const top = storedRef(path, { ...locked, lastModified });
@@ -84,7 +84,10 @@ export function parameter(ref: string, name: string): string | undefined {
   return at < 0 ? undefined : (new URLSearchParams(ref.slice(at)).get(name) ?? undefined);
 }
 
-/** A `path:` reference without its time. Older versions of Nix refuse a time that the directory does not have. */
+/**
+ * Removes `lastModified` from a `path:` reference. Older versions of Nix refuse a value that differs from the
+ * directory's.
+ */
 export function withoutTime(ref: string): string {
   const [address = '', parameters] = ref.split('?', 2);
   if (!ref.startsWith('path:') || parameters === undefined) return ref;
@@ -121,9 +124,9 @@ function storedRef(path: string, { narHash, lastModified, rev, revCount }: Attri
   return `path:${path}${query({ lastModified, narHash, rev, revCount })}`;
 }
 
-function query(values: Readonly<Record<string, string | number | undefined>>, goesOn = false): string {
+function query(values: Readonly<Record<string, string | number | undefined>>, isAppended = false): string {
   const parts = Object.entries(values).flatMap(([name, value]) =>
     value === undefined ? [] : [`${name}=${encodeURIComponent(value)}`],
   );
-  return parts.length === 0 ? '' : `${goesOn ? '&' : '?'}${parts.join('&')}`;
+  return parts.length === 0 ? '' : `${isAppended ? '&' : '?'}${parts.join('&')}`;
 }

@@ -1,6 +1,6 @@
 /**
- * Reads what a flake declares. The n3xctl of this package does the work, as the user for flakes: so root neither
- * evaluates nor parses a repository's text, and a commit means the same as with `n3xctl apply --flake`.
+ * Reads what a flake declares, by running the bundled n3xctl as the user who evaluates flakes. So root neither
+ * evaluates nor parses a repository's files, and a commit means the same as with `n3xctl apply --flake`.
  */
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -15,12 +15,18 @@ import { callNix, type NixOptions } from './nix-calls.ts';
 import { findNixUser } from './nix-user.ts';
 
 const N3XCTL = join(ROOT, 'packages/cli/bin/n3xctl.mjs');
-/** Time in ms that n3xctl gets beyond the limit. It keeps the limit itself, because it knows what took so long. */
+/**
+ * Time in ms that n3xctl gets beyond the time limit. It enforces the limit itself, because it can say which step took
+ * too long.
+ */
 const GRACE_MS = 30_000;
 
 /** A flake to read. */
 export interface FlakeRequest {
-  /** `nixpkgs` and `microvm` serve to compare the guests of a flake without such inputs. Without them, those guests differ. */
+  /**
+   * `nixpkgs` and `microvm` are used to compare the guests of a flake that lacks such inputs. Without them, those
+   * guests count as changed.
+   */
   readonly nix: NixOptions & Partial<SourceRefs>;
   /** The working directory, which must exist. It marks the processes, as for a build. Nothing is written there. */
   readonly directory: string;
@@ -35,7 +41,7 @@ export interface FlakeRequest {
 }
 
 /** Runs a program, and kills what it leaves behind, such as the ssh of a fetch that took too long. */
-const leavingNothing: Exec = async (argv, options) => {
+const execAndKillGroup: Exec = async (argv, options) => {
   let group: number | undefined;
   const result = await exec(argv, { ...options, onStart: (pid) => (group = pid) });
   signalGroup(group, 'SIGKILL');
@@ -68,7 +74,7 @@ export async function readFlake(request: FlakeRequest): Promise<FlakeContent> {
   const input = Readable.from([JSON.stringify(question)]);
   const options = { timeoutMs: timeoutMs + GRACE_MS, signal, input, keepBytes: FLAKE_BYTES_MAX };
   const argv = [process.execPath, N3XCTL, '__read-flake'] as const;
-  const result = await callNix(leavingNothing, nix, directory, argv, options, await findNixUser(nix.user));
+  const result = await callNix(execAndKillGroup, nix, directory, argv, options, await findNixUser(nix.user));
   signal.throwIfAborted();
   const answer = flakeAnswerSchema.safeParse(parseJson(result.stdout)).data;
   if (answer === undefined) throw failureOf(result, timeoutMs);

@@ -1,4 +1,4 @@
-/** Reads what the expressions of core/guest/flake-guest.ts have found in a flake. */
+/** Interprets what the Nix expressions of core/guest/flake-guest.ts report about a guest in a flake. */
 import { isIP } from 'node:net';
 import { guestName } from '@n3x/core/guest/flake-guest';
 import { attributeSchema } from '@n3x/core/model/names';
@@ -12,14 +12,20 @@ const NAMED_MAX = 20;
 /** Unspecified, loopback and link-local addresses, and those with a zone. None of them identifies a guest. */
 const LOCAL_ADDRESS = /^(?:0\.|127\.|169\.254\.|::|0+:|fe80:)|%/i;
 
-/** Where a guest is, and how to reach it. */
+/**
+ * A guest's attribute path within its host's configuration (empty if the configuration is the guest itself), its vsock
+ * id and its static addresses.
+ */
 export const foundGuestSchema = z.object({
   path: z.array(z.string()),
   vsockCid: z.int().nullable(),
   addresses: z.array(z.string()),
 });
 
-/** The part of an evaluation that is about the guest at `attribute`. */
+/**
+ * Returns the `guest` field of an evaluation: the guest's attribute within its host, its vsock id and its usable
+ * addresses. Empty if it has none of these.
+ */
 export function guestFacts(
   attribute: string,
   vm: string,
@@ -44,10 +50,10 @@ export function missingGuest(
   guests: readonly string[],
 ): DriverFailure {
   const { configuration } = parseAttribute(attribute);
-  const wayOut =
+  const advice =
     guests.length === 0
       ? 'it has no guests, so name another configuration after the #'
       : `it has ${guests.slice(0, NAMED_MAX).join(', ')}; choose one with #${guestAttribute(configuration, 'NAME')}`;
-  const message = `nixosConfigurations.${configuration} of ${ref} has no microvm.vms.${wanted}: ${wayOut}`;
+  const message = `nixosConfigurations.${configuration} of ${ref} has no microvm.vms.${wanted}: ${advice}`;
   return new DriverFailure('AttributeMissing', message, false);
 }

@@ -1,4 +1,7 @@
-/** Git, and therefore Nix, refuses to read another user's repository, because its settings could run programs. */
+/**
+ * Explains the failure to build from a Git repository that another user owns. Git, and therefore Nix, refuses to read
+ * such a repository, because its settings could run programs.
+ */
 
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
@@ -15,8 +18,8 @@ export function repositoryOf(ref: string): string | undefined {
 }
 
 /**
- * Why this host cannot build a flake from the repository in `ref`. Undefined when the repository is its own, or there
- * is none.
+ * Returns a failure with advice if the local repository in `ref` belongs to someone other than the user who builds.
+ * Undefined if that user owns it, or there is no such repository.
  */
 export async function foreignRepository(ref: string, user?: NixUser): Promise<DriverFailure | undefined> {
   const path = repositoryOf(ref);

@@ -24,9 +24,9 @@ export interface SourcesContext {
   readonly fetchPath: (vm: string, path: string, signal: AbortSignal) => Promise<boolean>;
 }
 
-/** The inputs of a written flake. Equal sources have equal text, on every host and for every VM. */
+/** The inputs of a flake that n3x writes. The same source has the same URL, on every host and for every VM. */
 export interface ExactSources {
-  /** The `url` of the input, also if the VM names its own. */
+  /** The `url` of the input: the VM's own if it names one, otherwise the default. */
   readonly nixpkgs: string;
   readonly microvm: string;
   /** The `url` of each flake module, by its `ref` in the spec. */
@@ -46,7 +46,7 @@ export async function exactSources(context: SourcesContext, vm: DriverVm, signal
   const find = async (need: Need, ref: string): Promise<Pin> => {
     const known = pinFor(need, vm.pins ?? []);
     if (known?.agentId !== undefined) return { ...need, ...(await confirmSource(context, vm, ref, known, signal)) };
-    if (known !== undefined) return await provide(context, vm, known, signal);
+    if (known !== undefined) return await fetchPinned(context, vm, known, signal);
     const pin = looked.get(ref) ?? (await resolveSource(context, vm, ref, vm.rebuilds > 0, signal));
     looked.set(ref, pin);
     return need.role === undefined ? pin : { ...pin, role: need.role };
@@ -69,7 +69,7 @@ export async function exactSources(context: SourcesContext, vm: DriverVm, signal
   return { nixpkgs, microvm, modules, pins };
 }
 
-/** What a reference means now. Its source is then in the store, and rooted. */
+/** Resolves a reference to its current version. Its source is then in the store, and rooted. */
 export async function resolveSource(
   { nix, layout, sources }: SourcesContext,
   vm: Pick<DriverVm, 'name'>,
@@ -83,7 +83,10 @@ export async function resolveSource(
   return pin;
 }
 
-/** What this host finds at `ref`, if that is the version that an agent has claimed. Rejects with a `DriverFailure`. */
+/**
+ * Resolves `ref` on this host, and returns the pin if it matches the version that an agent has claimed. Otherwise
+ * rejects with a `DriverFailure`.
+ */
 export async function confirmSource(
   context: SourcesContext,
   vm: DriverVm,
@@ -113,8 +116,8 @@ export async function confirmSource(
   throw new DriverFailure('SourceNotVouched', message, true);
 }
 
-/** Brings the source of a pin into the store: from another host, else from where it came. */
-async function provide(context: SourcesContext, vm: DriverVm, pin: Pin, signal: AbortSignal): Promise<Pin> {
+/** Brings the source of a pin into the store: from another host, or else from its origin. */
+async function fetchPinned(context: SourcesContext, vm: DriverVm, pin: Pin, signal: AbortSignal): Promise<Pin> {
   const path = storedSource(pin);
   const origin = pin.locked ?? pin.ref;
   // Earlier versions recorded only the revision.
@@ -130,7 +133,7 @@ async function provide(context: SourcesContext, vm: DriverVm, pin: Pin, signal: 
     why = error.message;
   }
   const moveOn = pin.role === undefined ? '' : '`n3xctl cluster update-sources` and ';
-  const wayOut = `bring back a host that has it, or build from current sources with ${moveOn}\`n3xctl vm update ${vm.name} --rebuild\``;
-  const message = `${vm.name} needs a version of ${pin.ref} that no reachable host has: ${wayOut} (${why})`;
+  const advice = `bring back a host that has it, or build from current sources with ${moveOn}\`n3xctl vm update ${vm.name} --rebuild\``;
+  const message = `${vm.name} needs a version of ${pin.ref} that no reachable host has: ${advice} (${why})`;
   throw new DriverFailure('SourceUnreachable', message, true);
 }

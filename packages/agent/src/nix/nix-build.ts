@@ -65,7 +65,10 @@ interface Evaluation {
 
 /** Directory of the roots of a running build, in the VM's state directory. */
 export const ROOTS = '.build';
-/** Time limit in ms for listing a flake's configurations. That only improves a message, so nobody hears of this limit. */
+/**
+ * Time limit in ms for listing a flake's configurations. The list only improves an error message, so a timeout is not
+ * reported.
+ */
 const LIST_TIMEOUT_MS = 20_000;
 /** Time limit in ms for asking whether a path is valid. A failover waits for the answer. */
 const VALID_TIMEOUT_MS = 10_000;
@@ -99,7 +102,7 @@ export class Nix {
       const { refresh, pin: _, ...rest } = target;
       const exact: ExactTarget =
         pin === undefined ? { ...rest, ...(refresh === true ? { refresh } : {}) } : { ...rest, pin };
-      const key = `${used(exact)}#${exact.attribute}`;
+      const key = `${refForNix(exact)}#${exact.attribute}`;
       // A host has another guest for each name.
       const keyInHost = `${key} ${guestName(exact.attribute, exact.vm ?? '')}`;
       const before = found?.isWhole === true ? (this.#built.get(key) ?? this.#built.get(keyInHost)) : undefined;
@@ -122,7 +125,10 @@ export class Nix {
     }
   }
 
-  /** Most configurations are guests themselves, so their build begins before the evaluation has found the guest. */
+  /**
+   * Builds the runner, and returns its store path. Most configurations are guests themselves, so the build starts
+   * without waiting for the evaluation. If the configuration turns out to be a host, the guest within it is built next.
+   */
   async #makeRunner(
     target: BuildTarget,
     evaluation: Promise<Evaluation>,
@@ -198,7 +204,10 @@ export class Nix {
     }
   }
 
-  /** Whether Nix says that a store path is not valid. False if Nix fails or is slow, so that VMs start without it. */
+  /**
+   * Whether Nix says that a store path is not valid. False if Nix fails or is slow, so that VMs still start when Nix
+   * does not answer.
+   */
   async isInvalid(path: string, directory: string, signal: AbortSignal): Promise<boolean> {
     const argv = [storeProgram(this.#options.binary), '--check-validity', '--print-invalid', path] as const;
     const { code, stdout } = await callNix(this.#exec, this.#options, directory, argv, {
@@ -230,6 +239,7 @@ export class Nix {
     return join(place, link);
   }
 
+  /** Runs `nix build` on the installables in `what`, with `root` as the result link. Returns the store path. */
   async #make(
     target: BuildTarget,
     root: string,
@@ -277,7 +287,10 @@ export class Nix {
     }
   }
 
-  /** Whether Nix says that a flake has no such output. `nixpkgs` replaces its input of that name, to spare a download. */
+  /**
+   * Whether Nix says that a flake lacks `output`. `nixpkgs` overrides the flake's input of that name, to avoid a
+   * download.
+   */
   async lacks(ref: string, output: string, nixpkgs: string, directory: string, signal: AbortSignal): Promise<boolean> {
     const args = ['eval', '--override-input', 'nixpkgs', nixpkgs, `${ref}#${output}`, '--apply', '_: true'];
     const options = { timeoutMs: this.#options.buildTimeoutMs, signal };
@@ -372,6 +385,7 @@ export class Nix {
     return { path: found.path, resources: { ...resources, ...guestFacts(attribute, vm, found) } };
   }
 
+  /** Turns a failed call of Nix into a `DriverFailure`, with advice where the cause is known. */
   async #explain(target: BuildTarget, result: RunResult, signal: AbortSignal): Promise<DriverFailure> {
     const user = await findNixUser(this.#options.user);
     const foreign = GIT_REFUSES.test(result.stderr) ? await foreignRepository(target.ref, user) : undefined;
@@ -401,7 +415,7 @@ export class Nix {
         'eval',
         '--json',
         '--no-write-lock-file',
-        `${used(target)}#${parseAttribute(target.attribute).output}`,
+        `${refForNix(target)}#${parseAttribute(target.attribute).output}`,
         '--apply',
         'builtins.attrNames',
       ],
@@ -450,26 +464,27 @@ function answerOf<T>(schema: z.ZodType<T>, { stdout }: RunResult, { ref }: Build
 }
 
 function installable(target: BuildTarget): string {
-  return `${used(target)}#${configurationPath(target.attribute)}`;
+  return `${refForNix(target)}#${configurationPath(target.attribute)}`;
 }
 
-/** Names are quoted because they may contain dots. */
+/** The installable of the runner of the guest at `path`. Names are quoted because they may contain dots. */
 function runnerInstallable(target: BuildTarget, path: readonly string[]): string {
   return [installable(target), ...path.map((name) => `"${name}"`), 'config.microvm.declaredRunner'].join('.');
 }
 
 /** The reference to pass to Nix. */
-function used({ ref, pin }: Pick<BuildTarget, 'ref' | 'pin'>): string {
+function refForNix({ ref, pin }: Pick<BuildTarget, 'ref' | 'pin'>): string {
   return pin === undefined || pin === 'find' ? ref : (pin.stored ?? pin.locked ?? ref);
 }
 
+/** Whether the `flake.lock` in `source` locks exactly these inputs. True if there are none. */
 async function hasLocked(source: string, inputs: string): Promise<boolean> {
   if (inputs === '') return true;
   const lock = await readIfThere(join(source, 'flake.lock'));
   return lock !== undefined && lockedInputs(lock) === inputs;
 }
 
-/** A relative reference depends on the current directory, so it means nothing on another host. */
+/** Throws for a relative reference. It depends on the current directory, so it means nothing on another host. */
 function refuseRelative(ref: string): void {
   const path = /^(?:path:|git\+file:(?:\/\/)?)(.*)$/.exec(ref)?.[1] ?? (/^[.~]/.test(ref) ? ref : '/');
   if (path.startsWith('/')) return;

@@ -1,4 +1,7 @@
-/** Starts and ends Nix: its settings, and the mark by which a later daemon finds abandoned builds. */
+/**
+ * Runs Nix with n3x's settings, and marks its processes with an environment variable, so that a later daemon can find
+ * and kill abandoned builds.
+ */
 
 import { dirname, join } from 'node:path';
 import { readdir, readFile } from '../base/disk.ts';
@@ -57,7 +60,7 @@ export function callNix(
     ...options,
     ...(user === undefined ? {} : { user: { uid: user.uid, gid: user.gid } }),
     cwd: directory,
-    // A build can be repeated. A guest cannot.
+    // When memory runs out, the kernel should kill a build before a guest, because a build can be repeated.
     isExpendable: true,
     env: childEnvironment(variables),
     end: (pid) => void endProcesses([pid], GRACE_MS),

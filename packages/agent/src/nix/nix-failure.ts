@@ -5,13 +5,19 @@ import type { RunResult } from '../base/exec.ts';
 import { DriverFailure } from '../base/failure.ts';
 import type { NixOptions } from './nix-calls.ts';
 
-/** A repository on this host that is missing. For a locked one, Git says so, and Nix then blames the revision. */
+/**
+ * Matches the errors for a missing local repository. If the input is locked, Git reports the missing repository, and
+ * Nix then blames the revision.
+ */
 const NO_REPOSITORY =
   /^fatal: '(\/[^']*)' does not appear to be a git repository$[\s\S]* of repository 'file:\/\/\1'|error: Git repository "(\/[^"]*)" does not exist/m;
-/** Failures of a build that say nothing about what is built: a cache or the daemon of Nix broke off, or garbage was collected. */
-const BROKEN_OFF =
+/**
+ * Matches build failures that do not depend on what is built: the connection to a cache or to the Nix daemon broke, or
+ * garbage collection removed a path.
+ */
+const TRANSIENT =
   /^error: (?:Nix daemon disconnected|unexpected end-of-file|some substitutes for the outputs|path '[^']+' is not valid)/i;
-/** A source that could not be downloaded, in the log of its build: codes of curl(1) for a network that does not work. */
+/** Matches a failed download in a build's log, by the exit codes of curl(1) for network errors. */
 const OFFLINE = /> curl: \((?:5|6|7|28|35|52|55|56)\)/;
 /** A builder that got SIGKILL, as Nix or the builder's shell sees it. */
 const KILLED = /failed (?:due to signal 9\b|with exit code 137\b)/;
@@ -28,7 +34,7 @@ const FLAG_OF_OPTION: Readonly<Record<string, string>> = {
 const MODULE_ARGUMENT = /while evaluating the module argument `([\w-]+)'/g;
 const AS_OWN_GUEST = 'put the module into `microvm.vms` of a collection, or into a flake for --flake';
 
-/** Why a module that was written for a guest of its own does not fit a generated guest. Undefined for other errors. */
+/** Explains why a module written for a standalone guest fails in a generated guest. Undefined for other errors. */
 function moduleProblem(stderr: string, error: string): string | undefined {
   const [, option] = CONFLICT.exec(error) ?? [];
   if (option !== undefined) {
@@ -84,6 +90,6 @@ export function classify(
   if (NO_FLAKE.test(nixError.first)) {
     return new DriverFailure('FlakeNotFound', `there is no flake at ${target.ref}: ${nixError.first}`, false);
   }
-  const mayPass = BROKEN_OFF.test(nixError.first) || OFFLINE.test(nixError.whole);
-  return new DriverFailure('BuildFailed', `the build failed: ${nixError.whole}`, mayPass);
+  const isRetriable = TRANSIENT.test(nixError.first) || OFFLINE.test(nixError.whole);
+  return new DriverFailure('BuildFailed', `the build failed: ${nixError.whole}`, isRetriable);
 }

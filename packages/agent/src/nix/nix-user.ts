@@ -1,6 +1,6 @@
 /**
- * The user as whom Nix evaluates flakes (`nix.user`). Evaluation copies files into the store, where everyone can read
- * them. As root it could copy every file of the host.
+ * Looks up the user as whom Nix evaluates flakes (`nix.user`). Evaluation copies files into the store, where everyone
+ * can read them, so as root it could expose any file of the host.
  */
 
 import { userInfo } from 'node:os';

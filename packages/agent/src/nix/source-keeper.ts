@@ -1,4 +1,7 @@
-/** Keeps the sources that the cluster's log names, and finds new versions for the cluster. */
+/**
+ * Keeps the flake sources that the cluster's log refers to in this host's Nix store, and looks up their latest versions
+ * for the cluster.
+ */
 
 import { join } from 'node:path';
 import { describeError, N3xError } from '@n3x/core/base/errors';
@@ -18,13 +21,13 @@ import type { NixOptions } from './nix-calls.ts';
 import { SourceStore } from './source-store.ts';
 import { fetchPath, type StorePeer } from './store-exchange.ts';
 
-/** The output of each source that guests are built with. */
+/** The flake output that each source must have, because guests are built with it. */
 const NEEDED: Readonly<Record<SourceRole, string>> = { nixpkgs: 'lib.nixosSystem', microvm: 'nixosModules.microvm' };
 
 /** Time limit in ms for looking up one source for another host, which waits meanwhile. */
 const LOOKUP_MS = 300_000;
 
-/** Where Nix runs and logs when it works for no VM's directory. VM names never begin with a dot. */
+/** The directory in which Nix runs and logs for work outside any VM's directory. VM names never begin with a dot. */
 const DIRECTORY = '.sources';
 
 /** How the keeper is set up. */
@@ -58,8 +61,8 @@ export class SourceKeeper {
   }
 
   /**
-   * The pins of a VM's sources, without a build. With `needs`, only the readable sources among them. Rejects with a
-   * `DriverFailure` or a system error.
+   * Returns the pins of a VM's sources, without a build. With `needs`, it resolves only those, and omits any that
+   * cannot be read. Rejects with a `DriverFailure` or a system error.
    */
   async pinsOf(vm: DriverVm, signal: AbortSignal, needs?: readonly Need[]): Promise<Pin[]> {
     const context = await this.#context();
@@ -107,7 +110,10 @@ export class SourceKeeper {
     return found;
   }
 
-  /** Roots, copies and releases sources in the background. Of several calls during that work, the last one counts. */
+  /**
+   * Roots, copies and releases sources in the background. If it is called several times during that work, only the last
+   * call takes effect.
+   */
   keep(sources: KeptSources): void {
     if (this.#options.signal.aborted) return;
     this.#next = sources;

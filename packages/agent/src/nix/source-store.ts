@@ -1,6 +1,6 @@
 /**
- * The sources of guests in this host's Nix store. Each has a root in one directory, named like its store path, so the
- * garbage collector leaves it alone.
+ * Keeps the flake sources of guests in this host's Nix store. Each source has a GC root in one directory, named like
+ * its store path, so the garbage collector leaves it alone.
  */
 
 import { basename, join } from 'node:path';
@@ -18,19 +18,19 @@ const GRACE_MS = 3_600_000;
 /** The sources that this host holds. */
 export class SourceStore {
   readonly #roots: string;
-  readonly #turns = new KeyedQueue();
+  readonly #queue = new KeyedQueue();
 
   constructor(gcrootsDir: string) {
     this.#roots = join(gcrootsDir, ROOTS);
   }
 
   /**
-   * Roots a store path, and returns whether the host has it. If it is missing, `copy` may bring it, and says whether it
-   * did. A path that is there starts no process.
+   * Roots a store path, and returns whether the host has it. If the path is missing or half copied, it calls `copy`,
+   * which returns whether it fetched the path. No process is started for a path that is present.
    */
   hold(path: string, copy?: () => Promise<boolean>): Promise<boolean> {
     const root = join(this.#roots, basename(path));
-    return this.#turns.run(root, async () => {
+    return this.#queue.run(root, async () => {
       await mkdir(this.#roots, { recursive: true });
       if (!(await exists(root))) await symlink(path, root);
       await lutimes(root, new Date(), new Date());
@@ -51,7 +51,7 @@ export class SourceStore {
     for (const name of (await exists(this.#roots)) ? await readdir(this.#roots) : []) {
       if (kept.has(name) || name.endsWith(COPYING)) continue;
       const root = join(this.#roots, name);
-      await this.#turns.run(root, async () => {
+      await this.#queue.run(root, async () => {
         if (Date.now() - (await lstat(root)).mtimeMs > GRACE_MS) await rm(root);
       });
     }

@@ -51,7 +51,7 @@ export interface StoreOptions {
   readonly standbyFor?: string | undefined;
   /** Time in ms after which a silent peer is given up. Default: 30 s. */
   readonly silenceMs?: number;
-  /** Called when a peer has sent a source with another hash than the wanted one. */
+  /** Called when a peer has sent a source with the wrong hash. */
   readonly onWrongHash?: (peer: string) => void;
 }
 
@@ -63,13 +63,13 @@ export interface StorePeer {
   open(): Promise<Duplex>;
 }
 
-/** Whether a path can be a runner. Nix would build a derivation. */
+/** Whether a path can be a runner: any store path except a derivation, which Nix would build. */
 export function isRunnerPath(path: string): boolean {
   return storePathSchema.safeParse(path).success && !path.endsWith('.drv');
 }
 
 /**
- * Serves one stream of a member. Never rejects: the reader notices when the stream ends early. `mayServe` gets the VM
+ * Answers one request on a stream. Never rejects: the reader notices when the stream ends early. `mayServe` gets the VM
  * if the reader has named it.
  */
 export async function serveStore(
@@ -79,7 +79,7 @@ export async function serveStore(
   const timer = setTimeout(() => duplex.destroy(), POLL_MS);
   duplex.on('error', () => duplex.destroy());
   try {
-    const { path, have, standbyFor } = requestSchema.parse(JSON.parse(await bounded(duplex)));
+    const { path, have, standbyFor } = requestSchema.parse(JSON.parse(await readBounded(duplex)));
     clearTimeout(timer);
     const options = { ...given, standbyFor };
     const isThere = given.mayServe(path, standbyFor) && (await invalidOf(options, [path])).length === 0;
@@ -101,7 +101,7 @@ export async function serveStore(
   }
 }
 
-/** A stream that passes its data on slowly. It closes with its destination. */
+/** Returns a rate-limited stream into `destination`. It closes when the destination does. */
 function paced(destination: Writable): Writable {
   const slow = new Transform({
     transform: (chunk: Uint8Array, _encoding, done) =>
@@ -112,8 +112,8 @@ function paced(destination: Writable): Writable {
 }
 
 /**
- * Fetches a store path with its closure from the first peer that has it. Returns its name, or undefined when none has
- * it.
+ * Fetches a store path with its closure from the first peer that has it. Returns that peer's name, or undefined if no
+ * peer has the path.
  */
 export async function fetchPath(
   path: string,
@@ -135,11 +135,11 @@ export async function copyClosure(
   options: StoreOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  // A source refers to nothing.
+  // An untrusted peer may send only a source, which has no references, so its closure is just the path.
   const closure =
     peer.narHash !== undefined
       ? [path]
-      : pathsSchema.parse(JSON.parse(await bounded(await ask(peer, { path }, options, signal))));
+      : pathsSchema.parse(JSON.parse(await readBounded(await ask(peer, { path }, options, signal))));
   if (!closure.includes(path)) throw new Error(`the other side does not offer ${path}`);
   await copyMissing(peer, path, { closure, missing: await invalidOf(options, closure) }, options, signal);
 }
@@ -163,7 +163,7 @@ export async function askSizes(
   options: StoreOptions,
   signal: AbortSignal,
 ): Promise<Closure> {
-  const answer = await bounded(await ask(peer, { path }, options, signal));
+  const answer = await readBounded(await ask(peer, { path }, options, signal));
   const closure = new Map(sizesSchema.parse(JSON.parse(answer)));
   if (!closure.has(path)) throw new Error('it does not have it');
   return closure;
@@ -231,8 +231,8 @@ async function ask(
   return answer;
 }
 
-/** The whole stream as text, up to the limit. */
-async function bounded(stream: Readable): Promise<string> {
+/** Reads a whole stream as text. Rejects if it exceeds {@link MESSAGE_BYTES}. */
+async function readBounded(stream: Readable): Promise<string> {
   let bytes = 0;
   stream.on('data', (chunk: Uint8Array) => {
     bytes += chunk.length;
@@ -256,12 +256,12 @@ async function query(options: StoreOptions, args: readonly string[], paths: read
   return found;
 }
 
-/** Each path comes after its references. Rejects when one is not there. */
+/** Returns the closure of `roots`, each path after its references. Rejects if a path is not in the store. */
 export async function closureOf(options: StoreOptions, roots: readonly string[]): Promise<string[]> {
   return [...new Set(await query(options, ['--query', '--requisites'], roots))];
 }
 
-/** The closure of paths in this host's store. Rejects when one is not there. */
+/** Returns the closure of `roots` with the size of each path. Rejects if a path is not in the store. */
 export async function sizesOf(options: StoreOptions, roots: readonly string[]): Promise<Closure> {
   const paths = await closureOf(options, roots);
   const sizes = await query(options, ['--query', '--size'], paths);

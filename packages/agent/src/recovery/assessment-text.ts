@@ -1,4 +1,7 @@
-/** Recovery reports as text, for an operator who may have to decide at night. */
+/**
+ * Formats recovery reports and their comparison as text, plainly enough for an operator under stress. A report
+ * describes the log of one survivor: a host that still has its data after the quorum was lost.
+ */
 import { type Assessment, type Discarded, stateDiffers } from '@n3x/core/recovery/compare';
 import type { RecoveryReport, ReportEntry } from '@n3x/core/recovery/report';
 

@@ -14,7 +14,7 @@ export function loadBackup(path: string): Promise<LoadedBackup> {
   return readBackup(path, createReadStream(path));
 }
 
-/** The same for the content of a file. */
+/** Like {@link loadBackup}, for content that is passed in. `path` only names it in errors. */
 export async function readBackup(
   path: string,
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,

@@ -10,11 +10,11 @@ When the quorum is permanently lost (docs/guides/recovery.md):
   3. n3xd recover plan *.json names the most up-to-date survivor
   4. there: n3xd recover OTHER.json ...`;
 
-function placed(command: Command): Command {
+function withDataDirOption(command: Command): Command {
   return command.option('--data-dir <directory>', 'data directory, instead of the configured one');
 }
 
-function agreed(command: Command): Command {
+function withConsentOptions(command: Command): Command {
   return command
     .option('--yes', 'do not ask; needs --cluster-id')
     .option('--cluster-id <id>', 'expected cluster id, at least its first 8 digits');
@@ -23,7 +23,7 @@ function agreed(command: Command): Command {
 /** Adds `recover` and `restore` to the program. `ended` receives the promise of each verb. */
 export function addOfflineVerbs(program: Command, ended: (work: Promise<void>) => Promise<void>): void {
   const load = () => import('./commands.ts');
-  const recover = agreed(placed(program.command('recover')))
+  const recover = withConsentOptions(withDataDirOption(program.command('recover')))
     .description('rebuild the cluster from this host after a permanent quorum loss; n3xd must be stopped')
     .argument('[report...]', 'reports of the other survivors, written by "n3xd recover inspect --output"')
     .option('--although-alive', 'continue even if hosts without a report still answer')
@@ -32,7 +32,7 @@ export function addOfflineVerbs(program: Command, ended: (work: Promise<void>) =
       const flags = self.optsWithGlobals<PlaceFlags & Agreed & { althoughAlive?: true }>();
       return ended(load().then(({ runRecover }) => runRecover(reports, flags, process)));
     });
-  placed(recover.command('inspect'))
+  withDataDirOption(recover.command('inspect'))
     .description('show what this host knows; changes nothing')
     .option('--output <file>', 'also write the report to a file, for other hosts')
     .option('--json', 'print the report as JSON')
@@ -50,13 +50,13 @@ export function addOfflineVerbs(program: Command, ended: (work: Promise<void>) =
     .action((reports: string[], flags: { json?: true }) =>
       ended(load().then(({ runPlan }) => runPlan(reports, flags, process))),
     );
-  agreed(placed(recover.command('forget')))
+  withConsentOptions(withDataDirOption(recover.command('forget')))
     .description('make this host forget its cluster, when n3xd can no longer start; keeps its key and VMs')
     .action((_: unknown, self: Command) => {
       const flags = self.optsWithGlobals<PlaceFlags & Agreed>();
       return ended(load().then(({ runForget }) => runForget(flags, process)));
     });
-  agreed(program.command('restore'))
+  withConsentOptions(program.command('restore'))
     .description('create a new cluster from a backup, on a host that belongs to none; n3xd must be stopped')
     .argument('<file>', 'backup made by "n3xctl cluster backup"')
     .option('--recovery-key <file>', 'file from "n3xctl secret recovery-key", which opens the secrets')

@@ -48,8 +48,8 @@ export async function agree(console: Console, agreed: Agreed, { kind, name, clus
   const gone = new Promise<string>((resolve) => asking.once('close', () => setImmediate(() => resolve(''))));
   // Ctrl-C and Ctrl-D end the question without an answer, which means no.
   const answer = asking.question(`\nType the name of the ${kind} (${name}) to continue: `).catch(() => '');
-  const said = await Promise.race([answer, gone]);
+  const reply = await Promise.race([answer, gone]);
   asking.close();
-  if (said.trim() === name) return;
+  if (reply.trim() === name) return;
   throw new N3xError(ERROR_CODES.refused, `nothing was changed: that is not the name of the ${kind}`);
 }

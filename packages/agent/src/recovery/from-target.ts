@@ -1,4 +1,7 @@
-/** `cluster restore`: reads the state of a lost cluster from a repository, and plans its first state on this host. */
+/**
+ * `cluster restore`: reads the saved state of a lost cluster from a backup repository, and plans the first state of the
+ * new cluster on this host.
+ */
 
 import { randomBytes } from 'node:crypto';
 import { PassThrough } from 'node:stream';
@@ -20,15 +23,15 @@ import { hasProblem } from '../backups/restic-error.ts';
 import type { ResticHost } from '../backups/restic-host.ts';
 import { keepStandIns } from '../backups/stand-ins.ts';
 import { type LoadedBackup, readBackup } from './backup-source.ts';
-import { checkFormat, type RestoreOptions, restoreWarnings, withoutData } from './restore.ts';
+import { checkFormat, type RestoreOptions, restoreWarnings, vmsWithoutData } from './restore.ts';
 import { rescueSecrets } from './secrets.ts';
 import { stillAlive } from './still-alive.ts';
 import { backupNotes, filesNotes, scheduleNotes, standInNotes, successorNotes } from './target-notes.ts';
 
 const ONLY_VMS = 'run `n3xctl cluster init`, `backup target create` and `backup restore --all`';
 
-/** The host that takes the cluster. */
-export interface Taker {
+/** The host on which the cluster is restored. */
+export interface RestoringHost {
   readonly config: RestoreOptions['config'];
   readonly host: NewHost;
   readonly identity: Parameters<typeof stillAlive>[0];
@@ -42,20 +45,24 @@ export interface PlannedRestore {
   readonly view: ClusterRestoreView;
   readonly clusterId: string;
   readonly renewed: Renewed;
-  /** Whether the host goes on as the former host with its name. */
+  /** Whether this host takes the place of the former host with the same name. */
   readonly keepsPlace: boolean;
   /** Stores the host's key for the secrets, and the names of the given files. Call this before the host becomes a member. */
   keep(): Promise<void>;
 }
 
+/**
+ * Chooses the saved state to restore. Throws if there is none, or if the listing is incomplete and the request names no
+ * state.
+ */
 function choose({ states = [], stored, gap }: Listing, request: ClusterRestoreRequest): SavedState {
   if (gap !== undefined && request.state === undefined) {
     const other = states.length === 0 ? '' : `, or give --state an id from ${statesText(states)}`;
     throw new N3xError('N3X_DRIVER', `the newest state may be missing, because ${gap}${other}`);
   }
   if (states.length > 0) return chooseState(states, request);
-  const wayOut = stored.length === 0 ? 'and no backups: check its address' : `only backups of VMs: ${ONLY_VMS}`;
-  throw new N3xError('N3X_NOT_FOUND', `${request.from.repository} has no state of a cluster, ${wayOut}`);
+  const advice = stored.length === 0 ? 'and no backups: check its address' : `only backups of VMs: ${ONLY_VMS}`;
+  throw new N3xError('N3X_NOT_FOUND', `${request.from.repository} has no state of a cluster, ${advice}`);
 }
 
 async function read(restic: Restic, { id }: SavedState, others: readonly SavedState[]): Promise<LoadedBackup> {
@@ -66,9 +73,9 @@ async function read(restic: Restic, { id }: SavedState, others: readonly SavedSt
     return await readBackup(STATE_FILE, [bytes]);
   } catch (cause) {
     if (!(cause instanceof N3xError)) throw cause;
-    const wayOut =
+    const advice =
       others.length === 0 ? `restore only the VMs: ${ONLY_VMS}` : `give --state an id from ${statesText(others)}`;
-    const message = `state ${shortId(id)} cannot be read: ${cause.message}. Try again, or ${wayOut}`;
+    const message = `state ${shortId(id)} cannot be read: ${cause.message}. Try again, or ${advice}`;
     throw new N3xError(cause.code, message, { cause });
   }
 }
@@ -83,7 +90,8 @@ async function list(restic: Restic): Promise<Listing> {
   }
 }
 
-async function refuseLiving({ identity }: Taker, state: ClusterState): Promise<void> {
+/** Throws `N3X_REFUSED` if another host of the saved cluster still answers. */
+async function refuseIfAlive({ identity }: RestoringHost, state: ClusterState): Promise<void> {
   const others = [...state.hosts()].filter(({ peerId }) => peerId !== identity.peerId);
   const [alive] = await stillAlive(identity, others);
   if (alive === undefined) return;
@@ -91,9 +99,9 @@ async function refuseLiving({ identity }: Taker, state: ClusterState): Promise<v
   throw new N3xError('N3X_REFUSED', message);
 }
 
-/** Rejects with `N3xError`, or with the reason of the signal. It only reads. */
+/** Plans the restore, without changing anything. Rejects with `N3xError`, or with the reason of the signal. */
 export async function planRestore(
-  taker: Taker,
+  taker: RestoringHost,
   request: ClusterRestoreRequest,
   signal: AbortSignal,
 ): Promise<PlannedRestore> {
@@ -107,7 +115,7 @@ export async function planRestore(
   const { header, records } = await read(restic, saved, others);
   checkFormat(`state ${shortId(saved.id)}`, header.commandFormat, header.n3xVersion);
   const state = ClusterState.fromRecords(header.index, records);
-  await refuseLiving(taker, state);
+  await refuseIfAlive(taker, state);
   const key = await secretsKeyOf(restic);
   const secrets = await rescueSecrets(state, config.dataDir, key);
   const keepsPlace = hasData && state.hostByName(host.name) !== undefined;
@@ -118,9 +126,10 @@ export async function planRestore(
     .flatMap(({ code, message }) => (code === 'HostSettingsEnd' ? message : []));
   const before = new Map([...state.table('backuptarget').all()].map((one) => [one.name, one.settings]));
   const clusterId = randomBytes(16).toString('hex');
-  // No VM starts without its volumes. Only a user's Nix code would make new, empty disks.
+  // A VM never starts without its volumes anyway. Only VMs whose own Nix code would create new, empty disks must be
+  // held back.
   const withDisks = new Set([...state.vms()].filter(leavesDataBehind).map(({ name }) => name));
-  const held = [...(await withoutData(state, config))].filter(([name]) => withDisks.has(name));
+  const held = [...(await vmsWithoutData(state, config))].filter(([name]) => withDisks.has(name));
   const renewed = renew(state, {
     clusterId,
     cause: 'restored',

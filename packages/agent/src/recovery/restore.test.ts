@@ -7,7 +7,7 @@ import { ClusterState } from '@n3x/core/machine/state/state';
 import t from 'tap';
 import { writeMarker } from '../drivers/microvm/marker.ts';
 import { openDataDirectory } from '../store/data-directory.ts';
-import { type RestoreOptions, restore, withoutData } from './restore.ts';
+import { type RestoreOptions, restore, vmsWithoutData } from './restore.ts';
 import { labState, makeMember, OLD_ID, scratch, testConsole } from './test-member.ts';
 
 const AGREED = { yes: true, clusterId: OLD_ID.slice(0, 8) } as const;
@@ -95,7 +95,7 @@ t.test('no guest is stopped because its rename or its move is lost', async (t) =
     volumes: [],
     run: null,
   });
-  t.equal((await withoutData(lab.state, config(path, 'n1'))).size, 0);
+  t.equal((await vmsWithoutData(lab.state, config(path, 'n1'))).size, 0);
 });
 
 t.test('each refusal is one line and changes nothing', async (t) => {

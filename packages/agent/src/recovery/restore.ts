@@ -42,7 +42,7 @@ export async function restore(options: RestoreOptions, console: Console): Promis
       );
     }
     const state = ClusterState.fromRecords(header.index, backup.records);
-    const held = await withoutData(state, config);
+    const held = await vmsWithoutData(state, config);
     const secrets = await rescueSecrets(state, dataDir, options.recoveryKey);
     console.stdout.write(restoreText(backup, state, config, held) + (secrets?.text ?? ''));
     await agree(console, options, { kind: 'cluster', name: header.clusterName, clusterId: header.clusterId });
@@ -79,20 +79,23 @@ export function checkFormat(file: string, format: number, version: string): void
   );
 }
 
-/** The VMs with files in a state directory. The backup may know them under earlier names. */
+/**
+ * The uids of the VMs that have files in a state directory. Names would not do, because the backup may know the VMs
+ * under earlier ones.
+ */
 async function uidsIn(stateDir: string): Promise<Set<string | undefined>> {
   const uids = new Set<string | undefined>();
-  // The directory also has files and microVMs of others. A VM with an unreadable marker is held back.
+  // The directory also holds files and microVMs that n3x does not manage. A VM with an unreadable marker is held back.
   for (const name of await namesIn(stateDir))
     uids.add((await readMarker(join(stateDir, name)).catch(() => undefined))?.uid);
   return uids;
 }
 
 /**
- * VMs that must not start on this host, by name, with the reason. This host takes the place of another one, and the
- * files of these VMs are not in its state directory: they would start with new, empty disks.
+ * Returns the VMs that must not start on this host, by name, with the reason. When this host takes the place of a
+ * former host, those whose files are not in its state directory would start with new, empty disks.
  */
-export async function withoutData(
+export async function vmsWithoutData(
   state: ClusterState,
   { name, microvm }: RestoreOptions['config'],
 ): Promise<ReadonlyMap<string, string>> {
@@ -102,7 +105,8 @@ export async function withoutData(
   const here = await uidsIn(microvm.stateDir);
   for (const vm of state.vmsOnHost(former.id)) {
     if (vm.power === 'stopped' || vm.deleting) continue;
-    // No VM starts without its volumes. A stop would also end its guest on the host of a lost move.
+    // A VM with created volumes need not be held back, because it never starts without them. Stopping it would also
+    // stop its guest on the host to which it moved after the backup.
     if (here.has(vm.uid) || vm.volumes?.some(({ created }) => created)) continue;
     held.set(
       vm.name,

@@ -1,4 +1,7 @@
-/** The secrets of a cluster that is restored or recovered. */
+/**
+ * Opens the secrets of a restored cluster for its new host, and describes the secrets that are lost in a restore or a
+ * recovery.
+ */
 
 import { assert } from '@n3x/core/base/assert';
 import { N3xError } from '@n3x/core/base/errors';
@@ -40,10 +43,10 @@ async function readRecoveryKeys(file: string, secrets: readonly Secret[]): Promi
 /** The secrets of a backup, opened for this host. */
 export interface Rescue {
   readonly rescued: Rescued;
-  /** The names of the others. */
+  /** The names of the secrets that could not be opened. */
   readonly lost: readonly string[];
   readonly text: string;
-  /** Stores the host's key. Nothing is written before. */
+  /** Stores the host's seal key, if it is new. Nothing is written until this is called. */
   keep(): Promise<void>;
 }
 

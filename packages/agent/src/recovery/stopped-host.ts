@@ -1,4 +1,4 @@
-/** The data directory of a host whose n3xd is stopped. Holding it keeps n3xd from starting. */
+/** Opens the data directory of a host whose n3xd is stopped. While it is open, n3xd cannot start. */
 
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { RecoveryReport } from '@n3x/core/recovery/report';

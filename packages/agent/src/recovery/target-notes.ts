@@ -1,3 +1,4 @@
+/** Writes the notes that `cluster restore` shows about backups, schedules and backup targets. */
 import { newestFirst } from '@n3x/core/machine/backup/stored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type BackupTarget, TARGET_FILES, type TargetSettings } from '@n3x/core/model/backup/backup-target';
@@ -5,7 +6,7 @@ import { idsOf, type Listing, type SavedState } from '@n3x/core/model/backup/sto
 import { shortId } from '@n3x/core/model/backup/vm-backups';
 import { noteOn } from '@n3x/core/recovery/total-loss';
 
-/** Compares the restored state with the backups of its VMs. */
+/** Returns notes on the restored VMs whose backups are newer than the state, or missing from the repository. */
 export function backupNotes(state: ClusterState, { stored }: Listing, saved: SavedState): string[] {
   const whole = stored.filter(({ isWhole }) => isWhole);
   const uids = new Set(whole.map(({ vmUid }) => vmUid));
@@ -26,7 +27,10 @@ export function backupNotes(state: ClusterState, { stored }: Listing, saved: Sav
   ];
 }
 
-/** A later cluster may be a drill, so its backups are named, and not taken. */
+/**
+ * Returns a note on backups made by a later cluster that descends from the saved one. That cluster may have been a
+ * drill, so its backups are only listed, not restored.
+ */
 export function successorNotes(state: ClusterState, { stored, states = [] }: Listing, saved: SavedState): string[] {
   const later = states.filter(({ formerly }) => formerly.some(({ clusterId }) => clusterId === saved.clusterId));
   const ids = new Set(later.map(({ clusterId }) => clusterId));
@@ -39,7 +43,10 @@ export function successorNotes(state: ClusterState, { stored, states = [] }: Lis
   );
 }
 
-/** The first target may be lost with the cluster. */
+/**
+ * Returns a note for each schedule that backs up to a target other than `source`, because that target may have been
+ * lost with the cluster.
+ */
 export function scheduleNotes(state: ClusterState, source: string): string[] {
   return [...state.table('backupschedule').all()]
     .filter(({ settings }) => settings.target !== source)
@@ -49,7 +56,7 @@ export function scheduleNotes(state: ClusterState, source: string): string[] {
     });
 }
 
-/** For a target that is reached otherwise than before. */
+/** Returns a note on the settings of a target that the restore has changed. */
 export function filesNotes(name: string, before: TargetSettings | undefined, now: TargetSettings): string[] {
   const known = Object.values(before ?? {});
   return noteOn(
@@ -59,7 +66,10 @@ export function filesNotes(name: string, before: TargetSettings | undefined, now
   );
 }
 
-/** For the files of a target that hosts which join must get from their admin. `lost` are the secrets that do not come back. */
+/**
+ * Returns a note on the files of a target that an admin must still provide on hosts that join. `lost` names the secrets
+ * that are not restored.
+ */
 export function standInNotes(
   state: ClusterState,
   { name, settings }: Pick<BackupTarget, 'name' | 'settings'>,

@@ -1,4 +1,7 @@
-/** The cryptography of secrets: AES-256-GCM for values, and age for their data keys. */
+/**
+ * The cryptography of secrets. Each value is encrypted with its own data key, by AES-256-GCM. A wrap is that data key
+ * encrypted with age for one recipient (public key).
+ */
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes, subtle, type webcrypto } from 'node:crypto';
 import { N3xError } from '@n3x/core/base/errors';
 import { recipientSchema, type Secret, type Wrap } from '@n3x/core/model/secret/secret';
@@ -8,13 +11,13 @@ const TAG_BYTES = 16;
 /** Maximum number of keys that are read from one file. */
 const IDENTITIES_MAX = 16;
 
-/** A key of age. The identity is its private half. */
+/** An age key pair: the identity is the private key, and the recipient is the public key. */
 export interface AgeKey {
   readonly identity: string;
   readonly recipient: string;
 }
 
-/** A key that opens wraps, and need not have a text. */
+/** A key that opens wraps. Its identity may be a `CryptoKey`, which has no text form. */
 export interface OpeningKey {
   readonly identity: string | webcrypto.CryptoKey;
   readonly recipient: string;
@@ -23,7 +26,7 @@ export interface OpeningKey {
 /** Loaded on first use, because most hosts never need it. */
 const age = () => import('age-encryption');
 
-/** Binds a ciphertext to its place, so that it cannot pass for another secret or version. */
+/** Binds a ciphertext to its cluster, name and version, so that it cannot pass for another secret or version. */
 function additionalData(clusterId: string, name: string, version: number): Buffer {
   return Buffer.from(JSON.stringify(['n3x secret 1', clusterId, name, version]));
 }
@@ -70,7 +73,7 @@ export async function newKey(): Promise<AgeKey> {
   return { identity, recipient: await identityToRecipient(identity) };
 }
 
-/** The key that follows from a repository's master key. Stored secrets depend on this, so it never changes. */
+/** Derives a key from a repository's master key. Stored secrets depend on this derivation, so it must never change. */
 export async function derivedKey(master: Uint8Array): Promise<OpeningKey> {
   const scalar = Buffer.from(hkdfSync('sha256', master, '', 'n3x secrets of a backup target 1', 32));
   // The form of a private X25519 key in RFC 8410.

@@ -1,4 +1,7 @@
-/** What requests and starts of VMs need of a member's secrets. Plain values and recovery keys stay out of the loop. */
+/**
+ * Gives API requests and VM starts access to a member's secrets. Plain values and recovery keys never enter the loop. A
+ * wrap is a secret's data key, encrypted for one reader.
+ */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { N3xError } from '@n3x/core/base/errors';
@@ -32,16 +35,18 @@ export class Keyring {
 
   /** Waits until the host has a key, and the cluster knows it. */
   async announce(limits: Limits): Promise<void> {
-    // Before format 4 the log takes no key. It refuses the request's own command too, and says why.
-    if (inForce(this.#host.shell.state, 4)) await this.#want(undefined, limits);
+    // Before command format 4 the log accepts no seal key, so do not wait for one. The request's own command is then
+    // refused too, with the reason.
+    if (inForce(this.#host.shell.state, 4)) await this.#awaitSealKey(undefined, limits);
   }
 
   /** Waits until the cluster knows a new key. The old one stays until all its wraps are replaced. */
   async rotate(limits: Limits): Promise<void> {
-    await this.#want((await this.driver.recipients())[0], limits);
+    await this.#awaitSealKey((await this.driver.recipients())[0], limits);
   }
 
-  async #want(replaces: string | undefined, { timeoutMs, signal }: Limits): Promise<void> {
+  /** Asks the loop for a seal key other than `replaces`, and waits until the cluster knows it. */
+  async #awaitSealKey(replaces: string | undefined, { timeoutMs, signal }: Limits): Promise<void> {
     const { shell, hostId } = this.#host;
     const deadline = performance.now() + timeoutMs * KEY_SHARE;
     const { keyChanges } = this.driver;
@@ -75,7 +80,10 @@ export class Keyring {
     return wrapAll(dataKey, firstReaders(this.#host.hostId, readers));
   }
 
-  /** Opens secrets with a user's keys, and proposes their wraps. */
+  /**
+   * Unwraps the data keys of secrets with a user's keys, wraps them for the readers that lack a wrap, and commits the
+   * new wraps.
+   */
   async share(orders: readonly WrapOrder[], { timeoutMs, signal }: Limits, keys: readonly AgeKey[]): Promise<void> {
     for (let at = 0; at < orders.length; at += SECRETS_PER_COMMAND) {
       const secrets: Wrapped[] = [];

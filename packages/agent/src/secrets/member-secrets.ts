@@ -21,7 +21,10 @@ export class MemberSecrets implements SecretPort {
     return this.#keyring;
   }
 
-  /** Replaces the host's seal key, if it has one, with overlap. Rejects with `N3xError`. */
+  /**
+   * Replaces the host's seal key, if it has one. The old key stays for as long as secrets need it. Rejects with
+   * `N3xError`.
+   */
   async rotate(limits: Limits): Promise<void> {
     const { shell, hostId } = this.#host;
     if (shell.state.host(hostId)?.sealKeys !== undefined) await (await this.keyring()).rotate(limits);

@@ -1,4 +1,4 @@
-/** A folder for plain values. It is always in memory, and exists only while it has files. */
+/** Keeps decrypted secrets in a folder that is always in memory, and exists only while it has files. */
 import { createHash } from 'node:crypto';
 import type { Stats } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -23,7 +23,8 @@ export class MemoryFolder {
     this.#path = path;
   }
 
-  async #place(): Promise<string> {
+  /** The folder's real path: the given one if that is in memory, otherwise one in shared memory. */
+  async #realPath(): Promise<string> {
     if (await isInMemory(dirname(this.#path))) return this.#path;
     return join(SHARED_MEMORY, `n3x-${createHash('sha256').update(this.#path).digest('hex').slice(0, 16)}`);
   }
@@ -38,7 +39,7 @@ export class MemoryFolder {
 
   /** Replaces a file in one step, unless it has this content already. Only its owner can read it. Returns its path. */
   async write(name: string, content: Buffer, owner?: Owner): Promise<string> {
-    const place = await this.#place();
+    const place = await this.#realPath();
     if (!(await isInMemory(dirname(place)))) {
       throw new N3xError('N3X_STORAGE', `secrets are never written to a disk: mount a tmpfs at ${dirname(this.#path)}`);
     }
@@ -57,18 +58,18 @@ export class MemoryFolder {
 
   /** Whether it has a file. */
   async has(name: string): Promise<boolean> {
-    return await exists(join(await this.#place(), name));
+    return await exists(join(await this.#realPath(), name));
   }
 
-  /** The names of its files, sorted. Another user's folder has none: a write says what is wrong with it. */
+  /** The names of its files, sorted. Empty if the folder belongs to another user, which the next write reports. */
   async names(): Promise<string[]> {
-    const place = await this.#place();
+    const place = await this.#realPath();
     return isOwn(await unlessMissing(lstat(place))) ? ((await unlessMissing(readdir(place))) ?? []).sort() : [];
   }
 
   /** Removes all files but the wanted ones. */
   async keepOnly(isWanted: (name: string) => boolean): Promise<void> {
-    const place = await this.#place();
+    const place = await this.#realPath();
     if (!(await this.#exists(place))) return;
     let isEmpty = true;
     for (const name of await readdir(place)) {

@@ -1,4 +1,7 @@
-/** The secrets port: a host's seal keys, the cryptography with them, and its plain values in memory. */
+/**
+ * Implements the secrets port: manages a host's seal keys, decrypts secrets with them, and keeps the plain values in
+ * in-memory folders.
+ */
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import type { Secret } from '@n3x/core/model/secret/secret';
 import { SECRETS_MAX } from '@n3x/core/model/secret/secret-limits';
@@ -23,7 +26,7 @@ import { readSealKeys, writeSealKeys } from './seal-keys.ts';
 /** Time in ms between two polls for files that somebody else has removed. */
 const POLL_MS = 5_000;
 
-/** The places of a driver, and its way to the loop. */
+/** The driver's directories, and the callback by which it sends inputs to the loop. */
 export interface SecretDriverOptions {
   readonly dataDir: string;
   /** The directory of the socket. */
@@ -67,7 +70,8 @@ export class SecretDriver implements SecretPort {
       pollMs: POLL_MS,
       inspect: () =>
         this.#inspect().catch((error: unknown) => {
-          // The worker would repeat each action whose effect it does not see, and make key after key.
+          // Report what is known even so. Otherwise the reconciler would repeat each action whose effect it does not
+          // see, and keep creating keys.
           this.#watcher.report(this.#found([...this.#written.keys()], []));
           throw error;
         }),
@@ -93,7 +97,7 @@ export class SecretDriver implements SecretPort {
       case 'look':
         return {};
       case 'readKeys':
-        await this.#held();
+        await this.#loadKeys();
         return {};
       case 'addKey':
         await this.#changeKeys(async (held) => [await newKey(), ...held]);
@@ -137,7 +141,8 @@ export class SecretDriver implements SecretPort {
     return { keys: this.#keys?.map(({ recipient }) => recipient), files, disks };
   }
 
-  async #held(): Promise<readonly AgeKey[]> {
+  /** The host's seal keys, read from their file on first use. */
+  async #loadKeys(): Promise<readonly AgeKey[]> {
     const keys = this.#keys ?? (await readSealKeys(this.#options.dataDir));
     this.#keys ??= keys;
     return this.#keys;
@@ -147,7 +152,7 @@ export class SecretDriver implements SecretPort {
     return this.#queue.run('keys', async () => {
       const change = ++this.keyChanges;
       try {
-        const keys = await next(await this.#held());
+        const keys = await next(await this.#loadKeys());
         await writeSealKeys(this.#options.dataDir, keys);
         this.#keys = keys;
       } catch (error) {
@@ -159,11 +164,11 @@ export class SecretDriver implements SecretPort {
 
   /** The recipients of its keys, newest first. Rejects with `N3X_STORAGE` or `N3X_CORRUPT`. */
   async recipients(): Promise<string[]> {
-    return (await this.#held()).map(({ recipient }) => recipient);
+    return (await this.#loadKeys()).map(({ recipient }) => recipient);
   }
 
   async #dataKey(secret: Secret): Promise<Uint8Array> {
-    const dataKey = await unwrap(secret, await this.#held());
+    const dataKey = await unwrap(secret, await this.#loadKeys());
     if (dataKey !== undefined) return dataKey;
     const { name } = secret;
     const message = `this host cannot read secret ${name} yet: try again, or ask a host that \`n3xctl secret show ${name}\` lists`;
@@ -177,20 +182,21 @@ export class SecretDriver implements SecretPort {
 
   #writeFile(secret: Secret): Promise<void> {
     const { name, valueIndex } = secret;
-    return this.#noting(name, valueIndex, async () => {
+    return this.#trackProblem(name, valueIndex, async () => {
       await this.#folders.files.write(name, await this.open(secret));
       this.#written.set(name, valueIndex);
     });
   }
 
   #removeFile(name: string): Promise<void> {
-    return this.#noting(name, undefined, async () => {
+    return this.#trackProblem(name, undefined, async () => {
       await this.#folders.files.keepOnly((other) => other !== name);
       this.#written.delete(name);
     });
   }
 
-  async #noting(name: string, valueIndex: number | undefined, work: () => Promise<void>): Promise<void> {
+  /** Runs `work` on a secret's file, and records or clears the problem that {@link problem} returns. */
+  async #trackProblem(name: string, valueIndex: number | undefined, work: () => Promise<void>): Promise<void> {
     try {
       await work();
       this.#problems.delete(name);

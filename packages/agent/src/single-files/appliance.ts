@@ -1,6 +1,7 @@
 /**
- * The small guest of libguestfs, with the disks of one backup or snapshot. Only its kernel reads their file systems. It
- * has no network and no privileges, and its writes, such as the replay of a journal, go to a temporary overlay.
+ * Boots the appliance: the small VM of libguestfs, with the disks of one backup or snapshot. Only its kernel parses
+ * their file systems. It has no network and no privileges, and its writes, such as the replay of a journal, go to a
+ * temporary overlay.
  */
 import { join } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
@@ -12,7 +13,7 @@ import type { Disk } from './disks.ts';
 import { bytesOf, CommandFailed, Guestfish } from './guestfish.ts';
 import { serveDisk } from './nbd-server.ts';
 
-/** An id that neither distributions nor systemd give out. The conversion of images has the next one. */
+/** The appliance's user id, which neither distributions nor systemd assign. Image conversion uses the next id. */
 const USER = 65_532;
 const MEMORY_MIB = 768;
 
@@ -24,7 +25,7 @@ export interface ApplianceHost {
   hasKvm(): boolean;
 }
 
-/** Undefined unless n3xd is root. */
+/** The unprivileged user and group that run the appliance. Undefined unless n3xd is root. */
 async function unprivileged(): Promise<Owner | undefined> {
   if (process.getuid?.() !== 0) return undefined;
   const kvm = await unlessMissing(stat('/dev/kvm'));
@@ -48,7 +49,10 @@ function environment(host: ApplianceHost, home: string): NodeJS.ProcessEnv {
   };
 }
 
-/** Boots an appliance, which runs until `life` ends. After that, `leftovers` removes it, also if this has rejected. */
+/**
+ * Boots an appliance, which runs until `life` is aborted. Dispose `leftovers` after that to clean up, even if this
+ * function has rejected.
+ */
 export async function startAppliance(
   host: ApplianceHost,
   disks: readonly Disk[],

@@ -1,4 +1,7 @@
-/** The volumes of a backup or a snapshot, as disks that can be read at any offset. */
+/**
+ * Presents the volumes of a backup or a snapshot as disks that can be read at any offset. A backup stores each volume
+ * in pieces, which are fetched on demand.
+ */
 
 import { Writable } from 'node:stream';
 import { INDEX_FILE, MANIFEST_FILE } from '@n3x/core/api/vm-archive';
@@ -72,13 +75,13 @@ function damaged(id: string, how: string): N3xError {
   return new N3xError('N3X_CORRUPT', `backup ${shortId(id)} is damaged: ${how}. Use another backup`);
 }
 
-/** Fetches and checks the pieces of one backup, and keeps those that were used last. */
+/** Fetches and verifies the pieces of one backup, and caches the most recently used ones. */
 class PieceCache {
   readonly #restic: Restic;
   readonly #id: string;
   /** In the order of their last use. */
   readonly #kept = new Map<string, Buffer>();
-  /** Each run of restic needs memory for its key and its index. */
+  /** Allows one fetch at a time, because each run of restic needs memory for its key and its index. */
   readonly #turn = new Slots(1);
   #bytes = 0;
 
@@ -122,7 +125,7 @@ function windowStarts(from: number, to: number, bytes: number): number[] {
   return Array.from({ length: Math.ceil(to / bytes) - first }, (_, at) => (first + at) * bytes);
 }
 
-/** For format 1. `manifest` is the text of its `vm.json`. */
+/** Returns the lookup of pieces for a backup in format 1. `manifest` is the text of its `vm.json`. */
 async function hashedPieces(restic: Restic, id: string, manifest: string): Promise<PiecesIn> {
   const index = indexSchema.safeParse(parseJson(await restic.file(id, INDEX_FILE))).data;
   if (index?.manifest !== (await sha256(Buffer.from(manifest))))
@@ -138,7 +141,7 @@ async function hashedPieces(restic: Restic, id: string, manifest: string): Promi
     windowStarts(from, to, WINDOW).flatMap((start) => windows.get(`${position}/${start}`) ?? []);
 }
 
-/** For format 2. */
+/** Returns the lookup of pieces for a backup in format 2. */
 async function listedPieces(restic: Restic, id: string): Promise<PiecesIn> {
   const { list } = await loadList(restic, id, true);
   return (position, from, to) =>
@@ -177,7 +180,10 @@ export async function backupDisks(restic: Restic, id: string): Promise<Saved> {
   return { disks, unsaved: [...unsaved, ...places], excluded: excluded.map(({ name }) => name) };
 }
 
-/** An image that stayed open would keep LVM and ZFS from deleting its snapshot. Behind its end are zeros. */
+/**
+ * Reads a range of an image, with zeros beyond its end. It opens the image for each read, because an open image would
+ * keep LVM and ZFS from deleting its snapshot.
+ */
 async function readImage(path: string, offset: number, length: number): Promise<Buffer> {
   await using file = await open(path, 'r');
   const data = Buffer.alloc(length);
@@ -189,7 +195,7 @@ async function readImage(path: string, offset: number, length: number): Promise<
   return data;
 }
 
-/** The disks of a snapshot on this host. `spec` is the present one of its VM. */
+/** The disks of a snapshot on this host. `spec` is the current spec of its VM. */
 export async function snapshotDisks(
   images: Pick<SnapshotImages, 'part'>,
   { id, parts }: Snapshot,

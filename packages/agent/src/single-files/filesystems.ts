@@ -1,4 +1,7 @@
-/** Finds the file systems on a guest's disks, and where the guest mounts them. Texts are bytes, as in `guestfish.ts`. */
+/**
+ * Finds the file systems on a guest's disks, and where the guest mounts them. Strings hold one byte per character, as
+ * in `guestfish.ts`.
+ */
 import { posix } from 'node:path';
 import type { Disk } from './disks.ts';
 import { bytesOf, fieldsOf, type Guestfish, unlessFailed } from './guestfish.ts';
@@ -16,7 +19,7 @@ export interface Filesystem {
   readonly name: string;
   /** Its path in the appliance. */
   readonly device: string;
-  /** In the words of blkid, or `unknown`. */
+  /** The type as blkid names it, or `unknown`. */
   readonly type: string;
   /** What an fstab may call it. */
   readonly aliases: readonly string[];
@@ -24,10 +27,10 @@ export interface Filesystem {
   readonly mountPoint: string | undefined;
 }
 
-/** A place in the guest's tree. */
+/** A file system and its mount point (`place`) in the guest's directory tree. */
 export interface Mount {
   readonly place: string;
-  /** A text is a source in an fstab that no disk has. */
+  /** A string if the fstab names a source that is on none of the disks. */
   readonly source: Filesystem | string;
   /** The option that chooses a subvolume of btrfs. */
   readonly subvolume?: string | undefined;
@@ -35,7 +38,10 @@ export interface Mount {
 
 type Device = Omit<Filesystem, 'type'>;
 
-/** The devices of the first volume come first, so that its root wins over an attached copy. */
+/**
+ * Lists the disks, partitions, logical volumes and RAID devices. Those of the first volume come first, so that its root
+ * file system wins over that of an attached copy.
+ */
 async function devicesOf(fish: Guestfish, disks: readonly Disk[]): Promise<Device[]> {
   const list = async (command: string) => (await unlessFailed(fish.ask([command])))?.match(/^\/dev\/.{1,256}$/gm) ?? [];
   const wholes = await list('list-devices');
@@ -60,7 +66,10 @@ async function devicesOf(fish: Guestfish, disks: readonly Disk[]): Promise<Devic
   return [...first, ...joined, ...others.flat()].slice(0, COUNT_MAX);
 }
 
-/** All file systems. The list of libguestfs itself would leave out encrypted ones, and fail at a damaged btrfs. */
+/**
+ * Finds all file systems with blkid. The listing of libguestfs itself would omit encrypted ones, and fail on a damaged
+ * btrfs.
+ */
 export async function findFilesystems(fish: Guestfish, disks: readonly Disk[]): Promise<Filesystem[]> {
   const found: Filesystem[] = [];
   for (const one of await devicesOf(fish, disks)) {

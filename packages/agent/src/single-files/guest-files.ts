@@ -8,7 +8,7 @@ import { isWithin, type Mounts } from './mounts.ts';
 /** Maximum size in bytes of all names in a directory, and of a path. */
 const NAMES_BYTES_MAX = 4 * 1_048_576;
 const PATH_BYTES_MAX = 4096;
-/** So many names fit into one command, even long ones. */
+/** Number of file names per command. This many fit on one line, even if they are long. */
 const BATCH = 25;
 /** The end of the year 9999, in seconds. */
 const TIME_MAX = 253_402_300_799;
@@ -42,7 +42,7 @@ export class GuestFiles {
   readonly #what: string;
   readonly #lack: string | undefined;
 
-  /** `what` names the backup or the snapshot. `lack` says which volumes it excludes. */
+  /** `what` names the backup or the snapshot in messages. `lack` is a note on the volumes that it excludes. */
   constructor(fish: Guestfish, mounts: Mounts, what: string, lack?: string) {
     this.#fish = fish;
     this.#mounts = mounts;
@@ -50,7 +50,10 @@ export class GuestFiles {
     this.#lack = lack;
   }
 
-  /** What a path leads to. With a limit of 0, no directory is read. */
+  /**
+   * Describes the file at a path and, for a directory, one page of its entries. With a limit of 0, no directory is
+   * read.
+   */
   async list(place: Place, offset: number, limit: number, signal: AbortSignal): Promise<FileList> {
     try {
       const { path, file } = await this.#find(place);
@@ -110,7 +113,7 @@ export class GuestFiles {
     return { path, file: fileOf(path, await this.#fish.ask(['lstatns', path])) };
   }
 
-  /** Throws if a link is the reason why a path leads nowhere. */
+  /** Throws a specific error if a dangling symlink is the reason why a path does not resolve. */
   async #refuseDeadLink(path: string): Promise<void> {
     for (let link = path; link !== '/'; link = posix.dirname(link)) {
       const real = await unlessFailed(this.#fish.ask(['realpath', link]));
@@ -123,6 +126,7 @@ export class GuestFiles {
     }
   }
 
+  /** Throws if the path lies in a gap: a mount point whose files cannot be read. */
   #refuseGap(path: string): void {
     const gap = this.#mounts.gaps.find(({ place }) => isWithin(path, place));
     if (gap !== undefined)

@@ -1,6 +1,6 @@
 /**
- * A conversation with guestfish, the shell of libguestfs. Names in a guest need not be UTF-8, so all words and answers
- * here are bytes, with one character for each.
+ * Runs guestfish, the shell of libguestfs, and sends it commands. Names in a guest need not be UTF-8, so all arguments
+ * and answers here are byte strings, with one character per byte (latin1).
  */
 import { randomUUID } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
@@ -8,7 +8,10 @@ import { PassThrough } from 'node:stream';
 import { N3xError } from '@n3x/core/base/errors';
 import { exec, type RunOptions, type RunResult } from '../base/exec.ts';
 
-/** The largest file is the appliance, with 4 GiB. A helper of guestfish ends QEMU when guestfish has gone. */
+/**
+ * Limits the size of files to just above the largest one, the 4 GiB appliance. `--pdeathsig` in the command kills
+ * guestfish with n3xd, and a helper of guestfish then stops QEMU.
+ */
 const LIMITS = ['prlimit', `--fsize=${5 * 2 ** 30}`, '--core=0'] as const;
 const COMMAND = [...LIMITS, 'setpriv', '--no-new-privs', '--pdeathsig', 'KILL', 'guestfish'] as const;
 /** Exit codes of setpriv for a program that it cannot start. */
@@ -23,25 +26,27 @@ const RUN_MS = 86_400_000;
 /** The name of a command, and its arguments. */
 export type Words = readonly [string, ...string[]];
 
-/** Text as bytes. */
+/** Converts text to a byte string of its UTF-8 encoding. */
 export const bytesOf = (text: string): string => Buffer.from(text).toString('latin1');
-/** Bytes as text. */
+/** Decodes a byte string as UTF-8. */
 export const textOf = (bytes: string): string => Buffer.from(bytes, 'latin1').toString();
-/** Bytes as a part of a message. */
+/** Makes a byte string fit for a message: truncated, decoded and without control characters. */
 export const shown = (bytes: string): string => textOf(bytes.slice(0, 300)).replaceAll(/\p{Cc}+/gu, ' ');
 
-/** A command has failed, and guestfish goes on. */
+/** A command has failed, but guestfish is still running. */
 export class CommandFailed extends Error {
-  /** Whether a path leads nowhere. */
+  /** Whether the command failed because a path does not resolve. */
   readonly isMissing: boolean;
 
-  constructor(said: string) {
-    super(shown(said.split('\n', 1)[0] ?? ''));
-    this.isMissing = /: (?:No such file or directory|Not a directory|Too many levels of|File name too long)/.test(said);
+  constructor(errorText: string) {
+    super(shown(errorText.split('\n', 1)[0] ?? ''));
+    this.isMissing = /: (?:No such file or directory|Not a directory|Too many levels of|File name too long)/.test(
+      errorText,
+    );
   }
 }
 
-/** Undefined if a command of the work has failed. */
+/** Awaits `work`, and returns undefined if it rejects with `CommandFailed`. */
 export async function unlessFailed<T>(work: Promise<T>): Promise<T | undefined> {
   try {
     return await work;
@@ -51,7 +56,7 @@ export async function unlessFailed<T>(work: Promise<T>): Promise<T | undefined> 
   }
 }
 
-/** One line, whatever the arguments contain. With the dash, guestfish goes on after a failure. */
+/** Formats a command as one line, escaping its arguments. The leading dash makes guestfish continue after a failure. */
 function lineOf([command, ...args]: Words): string {
   const escaped = (byte: string) => `\\x${Buffer.from(byte, 'latin1').toString('hex')}`;
   const line = [`-${command}`, ...args.map((word) => `"${word.replaceAll(/[^ -~\x80-\xff]|["\\]/g, escaped)}"`)].join(
@@ -62,7 +67,7 @@ function lineOf([command, ...args]: Words): string {
   return line;
 }
 
-function endOf(host: string, { code, signal, spawnError, stderr }: RunResult): N3xError {
+function exitError(host: string, { code, signal, spawnError, stderr }: RunResult): N3xError {
   if (spawnError === 'ENOENT' || NOT_STARTED.includes(code ?? 0)) {
     const message = `host ${host} lacks guestfish, which reads single files: add pkgs.libguestfs-with-appliance to services.n3x.extraPackages, or install Debian's guestfish and libguestfs-xfs`;
     return new N3xError('N3X_DRIVER', message);
@@ -85,7 +90,7 @@ export class Guestfish {
   readonly #mark = randomUUID();
   #errors = '';
 
-  /** The process ends with `life`, and the reverse. */
+  /** Aborting `life` ends the process, and the end of the process aborts `life`. */
   constructor(host: string, life: AbortController, options: Pick<RunOptions, 'cwd' | 'env' | 'user'>) {
     this.#host = host;
     this.#life = life;
@@ -103,7 +108,7 @@ export class Guestfish {
         this.#errors = all.length > 2 * ERRORS_MAX ? all.slice(0, ERRORS_MAX) + all.slice(-ERRORS_MAX) : all;
         this.#events.emit('said');
       },
-    }).then((result) => life.abort(endOf(host, result)));
+    }).then((result) => life.abort(exitError(host, result)));
   }
 
   /** The output of a command. A command cannot be interrupted, so the process ends if its reader leaves early. */
@@ -129,14 +134,14 @@ export class Guestfish {
     } finally {
       if (!isOver) this.#life.abort(new N3xError('N3X_OVERLOADED', 'another request was interrupted: try again'));
     }
-    const said = /libguestfs: error: (.*)/s.exec(this.#errors)?.[1];
-    if (said === undefined) return;
-    if (/^(?:appliance closed the connection|\w+: call launch before)/.test(said)) {
+    const errorText = /libguestfs: error: (.*)/s.exec(this.#errors)?.[1];
+    if (errorText === undefined) return;
+    if (/^(?:appliance closed the connection|\w+: call launch before)/.test(errorText)) {
       const message = `the guest that reads files has crashed on host ${this.#host}: check the host's memory and its free space in /tmp`;
       this.#life.abort(new N3xError('N3X_DRIVER', message));
     }
     signal.throwIfAborted();
-    throw new CommandFailed(said);
+    throw new CommandFailed(errorText);
   }
 
   /** The whole output of a command, without its last line break. */

@@ -1,4 +1,7 @@
-/** Mounts a guest's file systems in the appliance, as the guest has them or one alone. Paths are bytes. */
+/**
+ * Mounts a guest's file systems in the appliance. The current view is either the guest's tree, with each file system
+ * where the guest mounts it, or a single file system at `/`. Paths are byte strings.
+ */
 import { posix } from 'node:path';
 import type { FileList } from '@n3x/core/api/backup-content-routes';
 import { N3xError } from '@n3x/core/base/errors';
@@ -16,7 +19,7 @@ const OPTIONS = new Map([
 ]);
 const FSTAB_BYTES_MAX = 65_536;
 
-/** A place whose files cannot be read. */
+/** A mount point whose files cannot be read, with the reason. */
 export interface Gap {
   readonly place: string;
   readonly why: string;
@@ -46,7 +49,7 @@ function alone(source: Filesystem, place: string): Mount {
 
 /** The mounts of one appliance. */
 export class Mounts {
-  /** Of the present view. */
+  /** The gaps in the current view. */
   gaps: Gap[] = [];
   readonly #fish: Guestfish;
   readonly #filesystems: readonly Filesystem[];
@@ -94,7 +97,10 @@ export class Mounts {
     return notes;
   }
 
-  /** Mounts the named file system, or else the guest's tree. Rejects with `N3xError` if nothing of it can be read. */
+  /**
+   * Switches the view to the named file system, or else to the guest's tree. Rejects with `N3xError` if nothing in it
+   * can be read.
+   */
   async show(name: string | undefined, what: string): Promise<void> {
     const view = name === undefined ? 'tree' : this.#filesystems.find((one) => textOf(one.name) === name);
     if (view === undefined) {
@@ -127,8 +133,8 @@ export class Mounts {
       const place = real ?? mount.place;
       const hasPlace = real !== undefined || (await this.#makePlace(place));
       if (await this.#mount({ ...mount, place })) continue;
-      const isHomeless = !hasPlace && this.hasRoot;
-      const why = isHomeless
+      const lacksMountPoint = !hasPlace && this.hasRoot;
+      const why = lacksMountPoint
         ? 'its mount point is missing: choose a --filesystem'
         : whyUnreadable(mount.source, this.#filesystems);
       this.gaps.push({ place, why });
@@ -149,7 +155,10 @@ export class Mounts {
     return (await unlessFailed(this.#fish.ask(['mount-options', options, source.device, place]))) !== undefined;
   }
 
-  /** The fstab of what is mounted, if that is the root of a system. */
+  /**
+   * Reads the fstab of the mounted file system. Empty for a system without a readable one, and undefined if this is not
+   * the root of a system.
+   */
   async #fstab(): Promise<string | undefined> {
     const is = async (...words: Words) => (await unlessFailed(this.#fish.ask(words))) === 'true';
     if (await is('is-dir', '/Windows/System32')) return '';
@@ -164,7 +173,7 @@ export class Mounts {
     return fstab ?? '';
   }
 
-  /** The first root of a system, and the mounts of its fstab. */
+  /** Finds the first file system that is the root of a system. Returns it with the mounts of its fstab. */
   async #findSystem(): Promise<Mount[]> {
     const unread: Filesystem[] = [];
     for (const source of this.#filesystems.filter(({ mountPoint = '/' }) => mountPoint === '/')) {
@@ -184,7 +193,10 @@ export class Mounts {
     return [];
   }
 
-  /** An earlier file system may be the true root. A boot loader's partition beside the root is no reason for doubt. */
+  /**
+   * Adds a note if an earlier, unreadable file system may be the true root. A boot loader's partition on the same
+   * volume does not count.
+   */
   #doubtRoot(root: Filesystem, unread: readonly Filesystem[]): void {
     const volume = volumeOf(root);
     const other = unread.findLast(

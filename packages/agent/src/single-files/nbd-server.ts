@@ -70,7 +70,7 @@ async function* answers(input: AsyncIterator<Buffer>, disk: Served): AsyncGenera
     const data = await disk.read(offset, length);
     const reply = Buffer.alloc(16);
     reply.writeUInt32BE(REPLY_MAGIC);
-    // The client's name for the request.
+    // Echo the client's handle for the request.
     request.copy(reply, 8, 8, 16);
     yield reply;
     yield data;

@@ -1,4 +1,7 @@
-/** One open backup or snapshot. It ends when it is idle, when nothing moves, or when its disks cannot be read. */
+/**
+ * A reader is one backup or snapshot that is open in an appliance. It closes when it is idle, when a request makes no
+ * progress, or when its disks cannot be read.
+ */
 import { setMaxListeners } from 'node:events';
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import { EFI_VOLUME, TPM_VOLUME } from '@n3x/core/model/vm/boot-limits';
@@ -9,7 +12,7 @@ import { findFilesystems } from './filesystems.ts';
 import { GuestFiles } from './guest-files.ts';
 import { Mounts } from './mounts.ts';
 
-/** In ms: how long it stays without a request, and with a request that moves nothing. */
+/** In ms: how long a reader stays open without a request, and with a request that makes no progress. */
 const IDLE_MS = 3 * 60_000;
 const STALL_MS = 15 * 60_000;
 
@@ -23,9 +26,12 @@ export interface Source {
   disks(signal: AbortSignal): Promise<Saved>;
 }
 
-/** One appliance. It boots for the first request, and goes on if that leaves, so that a repeated request finds it. */
+/**
+ * Owns one appliance. It boots on the first request, and keeps booting if that client disconnects, so that a repeated
+ * request can use it.
+ */
 export class Reader {
-  /** Resolves when nothing of it is left. Rejects if its files cannot be removed. */
+  /** Resolves once the reader has closed and cleaned up. Rejects if its files cannot be removed. */
   readonly closed: Promise<void>;
   readonly #host: ApplianceHost;
   readonly #source: Source;
@@ -77,7 +83,7 @@ export class Reader {
     }
   }
 
-  /** Starts its time limit again. */
+  /** Records progress, which restarts the idle or stall timer. */
   moved(): void {
     clearTimeout(this.#timer);
     if (this.signal.aborted) return;
@@ -96,7 +102,10 @@ export class Reader {
     throw this.signal.reason;
   }
 
-  /** A failed read ends the appliance, whose kernel would take it for a damaged file system. */
+  /**
+   * Wraps a disk so that reads count as progress, and a failed read closes the reader. The appliance's kernel would
+   * otherwise mistake the failure for a damaged file system.
+   */
   #watched(disk: Disk): Disk {
     const read: Disk['read'] = (offset, length) => {
       if (!this.isIdle) this.moved();

@@ -1,4 +1,7 @@
-/** The backups and snapshots that a host has open for single files. It works on request, outside of the event loop. */
+/**
+ * Manages the backups and snapshots that a host has open for restoring single files. It works on request, outside the
+ * host's main loop.
+ */
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { tmpdir } from 'node:os';
@@ -33,7 +36,10 @@ export class FileReaders {
   readonly #readers = new Map<string, Reader>();
   /** Removals that are under way or to come. None of them rejects. */
   readonly #removals = new Set<Promise<void>>();
-  /** The last download that has failed. Its answer could only break off. */
+  /**
+   * The last failed download and its error. The response could only be cut off, so the client asks for the error
+   * afterwards.
+   */
   #broken: { readonly key: string; readonly error: unknown } | undefined;
   #isStopped = false;
 
@@ -56,7 +62,10 @@ export class FileReaders {
     await Promise.all(this.#removals);
   }
 
-  /** What a path leads to. With `why`, it rejects with the error of a download of that path that has broken off. */
+  /**
+   * Describes the file or directory at a path. With `why`, it rejects instead with the error that cut off the last
+   * download of that path.
+   */
   async list(
     source: Source,
     query: Place & { readonly offset: number; readonly limit: number; readonly why?: string | undefined },

@@ -1,10 +1,11 @@
 /**
- * How values look on disk. All numbers are big-endian.
+ * Encodes and decodes the values of the store. A run packs several log entries or results into one value, and to seal a
+ * value is to add its checksum. All numbers are big-endian.
  *
- * - every value: a CRC-32 (4 bytes) over the UTF-8 key and the rest of the value, then that rest. So a
- *   value under the wrong key fails like one with a flipped bit;
- * - a log entry: format (1 byte, 1), type (1 byte, 0 normal, 1 conf change), term (8 bytes), then the data
- *   of a normal entry unchanged, or a conf change in MessagePack;
+ * - every value: a CRC-32 (4 bytes) over the UTF-8 key and the rest of the value, then that rest. So a value under the
+ *   wrong key fails like one with a flipped bit;
+ * - a log entry: format (1 byte, 1), type (1 byte, 0 normal, 1 conf change), term (8 bytes), then the data of a normal
+ *   entry unchanged, or a conf change in MessagePack;
  * - a run of several entries: format (1 byte, 2), then each entry with its length (4 bytes) before it;
  * - a run of results: format (1 byte, 2), then for each result its length (4 bytes), which covers its index (8 bytes)
  *   and its record;
@@ -28,7 +29,7 @@ const META_FORMAT = 1;
 const LENGTH_BYTES = 4;
 const NUMBER_BYTES = 8;
 
-/** A run ends when it has so many bytes. */
+/** The size in bytes at which a run is full. */
 export const RUN_BYTES = 64 * 1024;
 
 // Plain maps rather than msgpackr's record extension: each value must be readable on its own.
@@ -82,7 +83,7 @@ function writeNumber(value: Buffer, at: number, number: number): void {
   value.writeUInt32BE(number >>> 0, at + 4);
 }
 
-/** Undefined if it is no safe integer. */
+/** Reads a 64-bit number. Undefined if it is not a safe integer. */
 function readNumber(bytes: Uint8Array, at: number): number | undefined {
   const number = Number(new DataView(bytes.buffer, bytes.byteOffset).getBigUint64(at));
   return Number.isSafeInteger(number) ? number : undefined;

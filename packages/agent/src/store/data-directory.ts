@@ -46,12 +46,18 @@ import { type LevelStore, openStore, type StoreOptions } from './level-store.ts'
 import { corruptStore } from './storage-error.ts';
 import { nameWatchdog } from './watchdog-name.ts';
 
-/** A directory begins in the first format, so that its host can go back to an older n3xd. The second has runs. */
+/**
+ * A directory starts in the first format, so that its host can be downgraded to an older n3xd. The second format adds
+ * runs: several log entries or results in one value (`codec.ts`).
+ */
 const FORMATS = { first: 1, runs: 2 };
 /** Every build that reads this command format also reads runs. */
 const RUNS_SINCE = 6;
 
-/** From runs on, each command format has its own number. An older n3xd would take the newer records for damage. */
+/**
+ * The directory format for a command format. From the format with runs onwards, each command format gets its own
+ * number, because an older n3xd would mistake the newer records for damage.
+ */
 function formatFor(commandFormat: number): number {
   return Math.max(FORMATS.first, FORMATS.runs + commandFormat - RUNS_SINCE);
 }

@@ -29,7 +29,10 @@ export async function putFormerAside(dataDir: string, id: string): Promise<void>
   }
 }
 
-/** Durable when it resolves. The token comes last, so a host that has it has everything. */
+/**
+ * Writes the new host's identity, name and join token durably. The token comes last, so a host that has it has
+ * everything.
+ */
 export async function writeInstalled(dataDir: string, identity: Identity, name: string, token: string): Promise<void> {
   await mkdir(dataDir, { recursive: true });
   await chmod(dataDir, 0o700);

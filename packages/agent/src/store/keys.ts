@@ -36,7 +36,10 @@ export const RESULTS_RANGE = { gte: 'r!', lt: 'r"' } as const;
 /** Bounds of all record keys, for an iterator. */
 export const RECORD_RANGE = { gte: 's!', lt: 's"' } as const;
 
-/** Keys sort like the indexes. */
+/**
+ * The key of a run: a value that holds several consecutive entries or results. The index is padded, so keys sort like
+ * indexes.
+ */
 function runKey(prefix: string, index: LogIndex): string {
   assert(Number.isSafeInteger(index) && index > 0, 'a run begins at an index of the log');
   return prefix + index.toString(16).padStart(INDEX_DIGITS, '0');

@@ -135,7 +135,10 @@ export class LevelStore implements StoragePort {
     return this.#log.lastIndex;
   }
 
-  /** Until the next wipe, several entries or results may share a value. Builds for data format 1 cannot read such a store. */
+  /**
+   * Allows runs until the next wipe: several entries or results may then share one value. Builds for data format 1
+   * cannot read such a store.
+   */
   joinValues(): void {
     this.#mayJoin = true;
   }

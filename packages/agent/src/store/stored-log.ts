@@ -1,6 +1,7 @@
 /**
- * The log in the database. A value holds a run of entries, under the key of its first one. Runs are never rewritten. So a
- * run may still begin with compacted entries, and the next run replaces its entries from its own first index on.
+ * Tracks and changes the log in the database. Each value holds a run of consecutive entries, under the key of the
+ * first. Runs are never rewritten. So a run may still begin with compacted entries, and where two runs overlap, the
+ * later run's entries count.
  */
 import { assert } from '@n3x/core/base/assert';
 import type { Entry, LogIndex } from '@n3x/core/raft/types';
@@ -64,6 +65,7 @@ export class StoredLog {
     this.#lastIndex = index;
   }
 
+  /** The number of runs that begin before `index`. */
   #startedBefore(index: LogIndex): number {
     return this.#runs.findLastIndex(({ first }) => first < index) + 1;
   }

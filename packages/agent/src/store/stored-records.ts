@@ -1,6 +1,7 @@
 /**
- * The applied state in the database. Each record is a value, except the results of requests. Every entry adds one and
- * drops the oldest, so they are stored in runs. A run stays until its last result is dropped.
+ * Tracks and changes the applied state in the database. Each record is one value, except the results of requests. Every
+ * log entry adds a result and drops the oldest, so results are stored in runs, several to a value. A run stays until
+ * its last result is dropped.
  */
 import { assert } from '@n3x/core/base/assert';
 import { type RecordChange, requestIndexOf } from '@n3x/core/machine/state/record';
@@ -40,7 +41,7 @@ export class StoredRecords {
     return this.#runs[0]?.kept[0];
   }
 
-  /** Writes changes in their order. Without `mayJoin`, it starts no first run. */
+  /** Writes changes in their order. Without `mayJoin`, results go into a run only if there are runs already. */
   change(batch: Changes, changes: Iterable<RecordChange>, mayJoin: boolean): void {
     for (const [name, value] of changes) {
       const index = requestIndexOf(name);
@@ -59,7 +60,10 @@ export class StoredRecords {
     this.tally.reset();
   }
 
-  /** False if the result is not in a run, and does not get into one. */
+  /**
+   * Adds a result to the next run, or drops the oldest result if `value` is null. Returns false if the result must be
+   * handled as a separate record instead.
+   */
   #changeResult(batch: Changes, index: LogIndex, value: Uint8Array | null, mayJoin: boolean): boolean {
     const newest = this.#joining.at(-1)?.index ?? this.#runs.at(-1)?.kept.at(-1) ?? 0;
     if (value !== null) {

@@ -1,5 +1,5 @@
 /**
- * `switch.json` in the data directory: the name of the membership's fencing watchdog. Each membership draws a new
+ * `switch.json` in the data directory: the name of the membership's fencing watchdog. Each membership gets a new random
  * name, so that none renews the lease of another. A recovered cluster keeps its name.
  */
 
@@ -15,7 +15,10 @@ const FILE_MODE = 0o600;
 
 const watchdogSchema = z.object({ name: z.string().regex(/^[0-9a-f]{16}$/) });
 
-/** Draws a name durably. Call it before recording a membership. Rejects with the system's error. */
+/**
+ * Generates a random name, and stores it durably. Call it before recording a membership. Rejects with the system's
+ * error.
+ */
 export async function nameWatchdog(dataDir: string): Promise<void> {
   const name = randomBytes(8).toString('hex');
   await writeFileAtomically(join(dataDir, FILE), `${JSON.stringify({ name })}\n`, FILE_MODE);

@@ -1,7 +1,8 @@
 /**
- * News about members' addresses, outside the log. After a change, the hosts may have no quorum only because they cannot
- * find each other. Each host counts its address changes, and passes on news of later changes. If a host hears outdated
- * news about itself, for example after a restart, it continues from that count.
+ * Gossips changes of members' addresses (news) outside the log, because after such a change the hosts may lack a quorum
+ * only because they cannot find each other. Each host numbers its own address changes, and passes on news with a higher
+ * number than it knew. If a host hears outdated news about itself, for example after a restart, it continues from that
+ * number.
  */
 import type { Connection, Stream } from '@libp2p/interface';
 import { z } from 'zod';
@@ -90,12 +91,18 @@ export class AddressNews {
     }
   }
 
-  /** A connection with a member has opened. One side starts an exchange, and both learn the other's news. */
+  /**
+   * Call it when a connection with a member opens. The side with the lower peer id starts an exchange, and both learn
+   * the other's news.
+   */
   met(peerId: string): void {
     if (this.#options.node.peerId < peerId) void this.#tell(peerId);
   }
 
-  /** An address from another source than a member's own message. Only the peer's key proves whether it is correct. */
+  /**
+   * Adds addresses of a member that did not come from its own news. They may be wrong: only the key of the peer that
+   * answers there proves them.
+   */
   heardOf(peerId: string, addresses: readonly string[]): void {
     const { isMember, onNews } = this.#options;
     if (!isMember(peerId)) return;

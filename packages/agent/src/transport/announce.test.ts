@@ -1,6 +1,6 @@
 import t from 'tap';
 import { announcedAddresses } from './announce.ts';
-import { defaultRoutes, type MachineAddress, passingAddresses } from './machine-network.ts';
+import { defaultRoutes, type MachineAddress, transientAddresses } from './machine-network.ts';
 
 const DEFAULT = ['/ip4/0.0.0.0/tcp/7420'];
 const BOTH = [...DEFAULT, '/ip6/::/tcp/7420'];
@@ -80,5 +80,5 @@ fd000000000000000000000000000000 40 ${none} 00 ${none} 00000100 00000001 0000000
 20010db8000000000000000000000008 02 40 00 01     eth0
 20010db8000000000000000000000009 02 40 00 20     eth0
 `;
-  t.strictSame([...passingAddresses(addresses)], ['2001:db8::8', '2001:db8::9']);
+  t.strictSame([...transientAddresses(addresses)], ['2001:db8::8', '2001:db8::9']);
 });

@@ -57,7 +57,7 @@ export function announcedAddresses(
 
 /** Interfaces to other machines, for multicast. Empty for a host that others reach only through loopback. */
 export function lanExits(addresses: readonly string[], network: MachineNetwork = machineNetwork()): LanExit[] {
-  if (isNowhere(addresses)) return [];
+  if (isLoopbackOnly(addresses)) return [];
   const exits = new Map<string, LanExit>();
   for (const { family, address, interface: name, loopback } of network.addresses) {
     if (loopback || OWN_LINKS.test(name) || VIRTUAL.test(name)) continue;
@@ -67,8 +67,8 @@ export function lanExits(addresses: readonly string[], network: MachineNetwork =
   return [...exits.values()].slice(0, MAX_ADDRESSES);
 }
 
-/** Whether these addresses are useful only on this machine. */
-export function isNowhere(addresses: readonly string[]): boolean {
+/** Whether all these addresses are loopback addresses, which no other machine can reach. */
+export function isLoopbackOnly(addresses: readonly string[]): boolean {
   return addresses.every((address) => /^\/ip(?:4\/127\.|6\/::1\/)/.test(address));
 }
 

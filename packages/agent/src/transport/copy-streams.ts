@@ -1,6 +1,7 @@
 /**
- * The streams of copies. Each begins as a libp2p stream, which proves who the other host is. The source writes a ticket
- * to it, and the target answers with one byte: whether it has opened a direct link, or the data stays on this stream.
+ * Opens the streams over which hosts copy volumes and snapshots. Each begins as a libp2p stream, which authenticates
+ * the other host. The source of the data writes a ticket for a direct link (`direct-links.ts`) to it. The target
+ * answers with one byte: whether it has opened the direct link, or the data stays on this stream.
  */
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
@@ -13,7 +14,7 @@ import { StorageStreams, type StorageStreamsOptions } from './storage-streams.ts
 
 /** Protocol for reading the ranges of volumes and snapshots. */
 export const RANGES_PROTOCOL = '/n3x/volume/2';
-/** Time limit in ms for a direct link. After it, the copy does without. */
+/** Time limit in ms for opening a direct link. After it, the copy uses the libp2p stream. */
 const DIRECT_MS = 3_000;
 /** Time limit in ms for the ticket, and for its answer. */
 const ANSWER_MS = 30_000;
@@ -29,7 +30,7 @@ export interface CopyStreamsOptions extends Pick<StorageStreamsOptions, 'node' |
   readonly directMs?: number;
 }
 
-/** Opens and accepts the streams of copies, each on the fastest way that works. */
+/** Opens and accepts the streams of copies, over a direct link where possible. */
 export class CopyStreams {
   readonly #options: CopyStreamsOptions;
   readonly #streams: StorageStreams;
@@ -95,11 +96,11 @@ export class CopyStreams {
     const ticket = await stream.node.directLinks.issue();
     try {
       stream.write(ticket.bytes);
-      const [way] = await take(stream, 1);
+      const [choice] = await take(stream, 1);
       const link = ticket.link.then((socket) =>
-        way === DIRECT ? tied(socket.setNoDelay(), stream) : socket.destroy(),
+        choice === DIRECT ? tied(socket.setNoDelay(), stream) : socket.destroy(),
       );
-      if (way !== DIRECT) return onStream(stream, from);
+      if (choice !== DIRECT) return onStream(stream, from);
       const socket = await Promise.race([link, once(stream, 'close', { signal: AbortSignal.timeout(ANSWER_MS) })]);
       if (!Array.isArray(socket)) onStream(socket, from);
     } catch (error) {
@@ -139,7 +140,10 @@ async function take(stream: Duplex, length: number): Promise<Buffer> {
   }
 }
 
-/** The link, which now ends with the stream that vouches for it: for example, when its host leaves the cluster. */
+/**
+ * Ties a direct link to the libp2p stream that authenticated it, so that each closes with the other, for example when
+ * the peer leaves the cluster. Returns the link.
+ */
 function tied(socket: Socket, stream: Duplex): Socket {
   const cut = (): void => void socket.destroy(stream.errored ?? undefined);
   socket.on('error', () => undefined).once('close', () => stream.destroy());

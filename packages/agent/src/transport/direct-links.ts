@@ -45,7 +45,7 @@ export class DirectLinks {
   /** Keeps the sockets of direct links, and passes the others on. */
   readonly take: SocketTaker = (socket, toLibp2p) => {
     if (this.#tickets.size === 0 || this.#unknown >= UNKNOWN_MAX) toLibp2p(socket);
-    else void this.#sort(socket, toLibp2p);
+    else void this.#dispatch(socket, toLibp2p);
   };
 
   /** A new ticket. The caller must withdraw it. */
@@ -68,7 +68,10 @@ export class DirectLinks {
     return this.#tickets.get(name)?.key ?? null;
   }
 
-  /** The server has no certificate, so only a handshake with a key gets here. */
+  /**
+   * Hands an authenticated connection to the issuer of its ticket. The server has no certificate, so only a handshake
+   * with a ticket's key gets here.
+   */
   #arrived(socket: TLSSocket): void {
     const name = this.#claims.get(socket) ?? '';
     const ticket = this.#tickets.get(name);
@@ -78,7 +81,8 @@ export class DirectLinks {
     else ticket.arrived(socket);
   }
 
-  async #sort(socket: Socket, toLibp2p: (socket: Socket) => void): Promise<void> {
+  /** Peeks at a connection's first byte, and passes the connection to the TLS server or to libp2p. */
+  async #dispatch(socket: Socket, toLibp2p: (socket: Socket) => void): Promise<void> {
     this.#unknown += 1;
     try {
       await once(socket, 'readable', { signal: AbortSignal.timeout(HANDSHAKE_MS) });

@@ -8,7 +8,7 @@ export function errorText(error: unknown): string {
   return [...new Set(texts)].join('; ');
 }
 
-/** noise has no code for an address that another machine now has. */
+/** Matches Noise's error when a machine with a different key answers at an address. That error has no code. */
 const OTHER_KEY = /Payload identity key \S+ does not match expected remote identity key \S+/;
 
 /** The failure of one of several addresses. */
@@ -22,7 +22,7 @@ export class AddressError extends Error {
   }
 }
 
-/** At how many of the dialled addresses another key has answered. */
+/** Says at how many of the dialled addresses a machine with a different key answered. */
 export function otherKeys(error: unknown): 'none' | 'some' | 'all' {
   const failures: unknown[] = error instanceof AggregateError ? error.errors : [error];
   const others = failures.filter((one) =>

@@ -1,4 +1,4 @@
-/** Lets new sockets wait for their handshakes, as the core's {@link HandshakeQueue} decides. */
+/** Queues new sockets before their handshakes, as the core's {@link HandshakeQueue} decides. */
 import { isIPv6, type Socket, SocketAddress } from 'node:net';
 import type { PeerAddress } from '@n3x/core/ports/transport';
 import { HANDSHAKE_TURN_MS, HandshakeQueue } from '@n3x/core/wire/handshake-queue';
@@ -29,13 +29,22 @@ export class Handshakes {
     refuse: ({ socket }) => socket.destroy(),
   });
   #announcedIps: ReadonlySet<string> = new Set();
-  /** By the peer id of each server: the IP address of its last connection. It may announce a name, or be behind a NAT. */
+  /**
+   * The IP address of each server's last connection, by peer id. It is needed because a server may announce a DNS name,
+   * or be behind a NAT.
+   */
   #seenIps: Map<string, string | undefined> = new Map();
-  /** The peer's port in the last complete handshake. A mix-up with another peer only frees a place early. */
+  /**
+   * The peer's port in the last completed handshake, which identifies the socket that has finished. If another peer has
+   * the same port, a slot is only freed early.
+   */
   #openedPort = 0;
   #timer: NodeJS.Timeout | undefined;
 
-  /** Names the hosts whose sockets never wait. Before a handshake, only its IP address tells who dials. */
+  /**
+   * Sets the hosts whose sockets never wait. They are recognised by IP address, because nothing else is known before
+   * the handshake.
+   */
   setServers(servers: readonly PeerAddress[]): void {
     this.#announcedIps = new Set(servers.flatMap(({ addresses }) => addresses.map(ipIn)));
     this.#seenIps = new Map(servers.map(({ peerId }) => [peerId, this.#seenIps.get(peerId)]));
@@ -57,7 +66,7 @@ export class Handshakes {
     this.#queue.run();
   }
 
-  /** Closes the sockets that wait. A listener would not end before them. */
+  /** Closes the queued sockets. The listener could not finish closing while they are open. */
   stop(): void {
     this.#queue.clear();
   }

@@ -1,11 +1,11 @@
 /** Divides the machine's addresses between the cluster and copies of volumes, as `[network]` says. */
 import { isIP } from 'node:net';
 import type { AgentConfig } from '../config/config.ts';
-import { announcedAddresses, isNowhere, lanExits } from './announce.ts';
+import { announcedAddresses, isLoopbackOnly, lanExits } from './announce.ts';
 import type { LanExit } from './lan-sockets.ts';
 import { type MachineNetwork, machineNetwork } from './machine-network.ts';
 import type { Log } from './node.ts';
-import type { StoragePlace } from './storage-streams.ts';
+import type { StorageEndpoint } from './storage-streams.ts';
 
 type Links = Pick<AgentConfig['network'], 'cluster' | 'storage'>;
 
@@ -19,7 +19,7 @@ export function clusterNetwork({ cluster, storage }: Links, network = machineNet
   return { ...network, addresses };
 }
 
-/** The interfaces of that part, for multicast. */
+/** The interfaces of the cluster network, for multicast. */
 export function clusterExits({ network }: AgentConfig, addresses: readonly string[]): LanExit[] {
   return lanExits(addresses, clusterNetwork(network));
 }
@@ -41,7 +41,7 @@ export function addressFinder(
     const whole = readNetwork();
     const on = (network: MachineNetwork) => announcedAddresses(config.listen.announce, node.addresses(), network);
     const addresses = on(clusterNetwork(config.network, whole));
-    const isCutOff = isNowhere(addresses) && !isNowhere(on(whole));
+    const isCutOff = isLoopbackOnly(addresses) && !isLoopbackOnly(on(whole));
     if (isCutOff && !wasCutOff) journal.log('warn', 'daemon.noClusterAddress', { message });
     wasCutOff = isCutOff;
     return addresses;
@@ -49,13 +49,14 @@ export function addressFinder(
 }
 
 /**
- * Returns a function that finds this host's place on the storage network, or null without one. Of an interface it takes
- * the first lasting address, IPv4 before IPv6, and throws while it has no address.
+ * Returns a function that finds this host's address and port on the storage network, or null if none is configured. If
+ * `storage` names an interface, the function takes its first permanent address, IPv4 before IPv6, and throws while
+ * there is none.
  */
 export function storageFinder(
   { storage, storagePort: port }: Pick<AgentConfig['network'], 'storage' | 'storagePort'>,
   readNetwork = machineNetwork,
-): (() => StoragePlace) | null {
+): (() => StorageEndpoint) | null {
   if (storage === null) return null;
   if (isIP(storage) !== 0) return () => ({ ip: storage, port });
   return () => {

@@ -16,7 +16,10 @@ import { StreamDuplex } from './stream-duplex.ts';
 
 const REPORT_PROTOCOL = '/n3x/installer/1';
 const STORE_PROTOCOL = '/n3x/installer-store/1';
-/** Largest message in bytes: of a non-member, and with the files for an accepted key. */
+/**
+ * Maximum size of a message in bytes: from a machine that is not accepted, and in an exchange with an accepted one,
+ * whose answer carries files.
+ */
 const REPORT_BYTES = 32_768;
 const ANSWER_BYTES = 1_048_576;
 const EXCHANGE_MS = 20_000;
@@ -48,7 +51,7 @@ async function answer(desk: InstallerDesk, stream: Stream, { remotePeer, remoteA
   await exchange.close();
 }
 
-/** Starts to answer installers. The result ends that. */
+/** Starts to answer installers. Returns a function that stops it. */
 export async function serveInstallers(node: PeerNode, desk: InstallerDesk): Promise<() => Promise<void>> {
   const limits = { maxInboundStreams: 4, maxOutboundStreams: 4 };
   node.expect((peerId) => desk.isAccepted(peerId));
@@ -73,7 +76,7 @@ export async function serveInstallers(node: PeerNode, desk: InstallerDesk): Prom
   };
 }
 
-/** An installer's way to one boot server. Its methods reject when that key does not answer. */
+/** An installer's client for one boot server. Its methods reject when the server with that key does not answer. */
 export class BootServerLink {
   readonly name: string;
   readonly #node: PeerNode;
@@ -100,7 +103,10 @@ export class BootServerLink {
     return new StreamDuplex(await this.#open(STORE_PROTOCOL));
   }
 
-  /** A server takes only a few non-members at a time. A copy goes on: it may delay reports, and has its own time limit. */
+  /**
+   * Closes the connections to the server, because it accepts only a few non-members at a time. A connection with a
+   * running copy stays open: the copy may be what delays the reports, and it has its own time limit.
+   */
   hangUp(): void {
     for (const connection of this.#node.connections(this.name)) {
       const copies = connection.streams.some(({ protocol }) => protocol === STORE_PROTOCOL);

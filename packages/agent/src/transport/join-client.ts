@@ -31,7 +31,7 @@ interface FailedAddress {
 }
 
 /** Errors after which another member may still accept the join. */
-const PASSING: ReadonlySet<ErrorCode> = new Set([
+const TRANSIENT: ReadonlySet<ErrorCode> = new Set([
   ERROR_CODES.noQuorum,
   ERROR_CODES.timeout,
   ERROR_CODES.overloaded,
@@ -82,7 +82,7 @@ export async function joinCluster(
     }
     if (!result.ok) {
       const { code, message, details } = result.error;
-      if (!PASSING.has(code)) throw new N3xError(code, message, details === undefined ? {} : { details });
+      if (!TRANSIENT.has(code)) throw new N3xError(code, message, details === undefined ? {} : { details });
       failed.push({ address, code, message });
       continue;
     }
@@ -134,19 +134,19 @@ function codeOf(error: unknown): ErrorCode {
   return ERROR_CODES.unreachable;
 }
 
-/** One error for several failures. An answer from a member says more than a silent address. */
+/** Combines the failures into one error. The code of a member's answer takes precedence over unreachable addresses. */
 function summary(failed: readonly FailedAddress[]): N3xError {
-  const said = failed.map(({ address, message }) => `${address}: ${message}`).join('; ');
+  const reasons = failed.map(({ address, message }) => `${address}: ${message}`).join('; ');
   const details = { addresses: failed.map((failure) => ({ ...failure })) };
   const answered = failed.find(({ code }) => code !== ERROR_CODES.unreachable && code !== ERROR_CODES.identity);
-  if (answered !== undefined) return new N3xError(answered.code, said, { details });
+  if (answered !== undefined) return new N3xError(answered.code, reasons, { details });
   if (failed.some(({ code }) => code === ERROR_CODES.identity)) {
-    const message = `cannot reach any member in the token (${said}): their addresses have changed. Create a new token with \`n3xctl token create\``;
+    const message = `cannot reach any member in the token (${reasons}): their addresses have changed. Create a new token with \`n3xctl token create\``;
     return new N3xError(ERROR_CODES.identity, message, { details });
   }
   return new N3xError(
     ERROR_CODES.unreachable,
-    `cannot reach any member of the cluster (${said}): check that n3xd runs there and that this host can connect to it, or create a new token with the members’ current addresses`,
+    `cannot reach any member of the cluster (${reasons}): check that n3xd runs there and that this host can connect to it, or create a new token with the members’ current addresses`,
     { details },
   );
 }

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { createIdentity } from './identity.ts';
-import { provenFormer, succeed } from './succession.ts';
+import { createSuccessor, provenFormerKeys } from './succession.ts';
 import { introduce, type LoopbackMember, loopbackMember, stopAll, until } from './test-loopback.ts';
 
 function knows(member: LoopbackMember, other: LoopbackMember): boolean {
@@ -9,12 +9,12 @@ function knows(member: LoopbackMember, other: LoopbackMember): boolean {
 
 t.test('former keys prove only the key that they have signed', async (t) => {
   const first = await createIdentity();
-  const second = await succeed(first);
-  const { peerId, formerKeys = [] } = await succeed(second);
-  t.same(await provenFormer(peerId, formerKeys), [second.peerId, first.peerId]);
-  t.same(await provenFormer((await createIdentity()).peerId, formerKeys), []);
-  t.same(await provenFormer(peerId, formerKeys.slice(1)), []);
-  t.same(await provenFormer(peerId, [{ peerId: 'none', signature: '0'.repeat(128) }]), []);
+  const second = await createSuccessor(first);
+  const { peerId, formerKeys = [] } = await createSuccessor(second);
+  t.same(await provenFormerKeys(peerId, formerKeys), [second.peerId, first.peerId]);
+  t.same(await provenFormerKeys((await createIdentity()).peerId, formerKeys), []);
+  t.same(await provenFormerKeys(peerId, formerKeys.slice(1)), []);
+  t.same(await provenFormerKeys(peerId, [{ peerId: 'none', signature: '0'.repeat(128) }]), []);
 });
 
 t.test('two hosts with new keys find each other without the log', async (t) => {
@@ -24,14 +24,14 @@ t.test('two hosts with new keys find each other without the log', async (t) => {
   for (const { node } of [a, b]) node.allowNonMembers(true);
   introduce(a, b);
   await until('connected', () => knows(a, b) && knows(b, a));
-  await Promise.all([a, b].map(async ({ node, identity }) => node.rekey(await succeed(identity))));
+  await Promise.all([a, b].map(async ({ node, identity }) => node.rekey(await createSuccessor(identity))));
   await until('connected again', () => knows(a, b) && knows(b, a));
   t.notOk(a.node.isMember(b.identity.peerId));
 
   introduce(a, b);
   const addresses = a.node.addresses();
-  const forged = await succeed({ ...(await createIdentity()), peerId: b.node.peerId });
-  for (const identity of [b.identity, await succeed(b.identity), forged]) {
+  const forged = await createSuccessor({ ...(await createIdentity()), peerId: b.node.peerId });
+  for (const identity of [b.identity, await createSuccessor(b.identity), forged]) {
     const other = await loopbackMember(2, { node: { identity } });
     other.transport.setPeers([{ id: 1, peerId: a.node.peerId, addresses }]);
     const refusals = () => other.lines.filter(({ fields }) => fields['problem'] === 'refused: unknownMember');

@@ -1,6 +1,7 @@
 /**
- * News about members' keys, outside the log. A host needs its connections to get a new key into the log, and a host that
- * was away needs them to read the log. So two hosts that do not recognise each other show their former keys.
+ * Tells members about a host's new key, outside the log. The log alone cannot do that: a host needs working connections
+ * to commit its new key, and a host that was away needs them to read the log. So two hosts that do not recognise each
+ * other exchange their former keys, with proof that the new key succeeds them.
  */
 import type { Connection, Stream } from '@libp2p/interface';
 import type { PeerAddress } from '@n3x/core/ports/transport';
@@ -10,7 +11,7 @@ import { approaches } from './approaches.ts';
 import { asError, errorText } from './error-text.ts';
 import { jsonExchange } from './json-exchange.ts';
 import type { Log, PeerNode } from './node.ts';
-import { formerKeysSchema, provenFormer } from './succession.ts';
+import { formerKeysSchema, provenFormerKeys } from './succession.ts';
 
 const KEYS_PROTOCOL = '/n3x/keys/1';
 const MAX_BYTES = 16 * 1024;
@@ -46,7 +47,10 @@ export class KeyNews {
     await this.#node.unserve(KEYS_PROTOCOL);
   }
 
-  /** The peers with their latest keys. News counts only while the log still has a key that it replaces. */
+  /**
+   * Returns the peers from the log with their latest known keys. A learnt key is used only while the log still has a
+   * key that it replaces.
+   */
   latest(stated: readonly PeerAddress[]): PeerAddress[] {
     this.#stated = stated;
     for (const [id, { former }] of this.#known) {
@@ -60,8 +64,8 @@ export class KeyNews {
     if (this.#asking.has(id)) return;
     this.#asking.add(id);
     const [open] = this.#node.connections(peerId);
-    const ways = open === undefined ? approaches(this.#node, addresses, EXCHANGE_MS) : [{ connection: open }];
-    for await (const { connection } of ways) {
+    const attempts = open === undefined ? approaches(this.#node, addresses, EXCHANGE_MS) : [{ connection: open }];
+    for await (const { connection } of attempts) {
       if (connection === null) continue;
       await this.#exchange(connection);
       if (this.#known.get(id)?.peerId === connection.remotePeer.toString()) break;
@@ -69,7 +73,10 @@ export class KeyNews {
     this.#asking.delete(id);
   }
 
-  /** The host that was asked answers last, so that it already accepts the other one by then. */
+  /**
+   * Exchanges former keys over one connection. The host that was asked sends last, so that it has accepted the asker's
+   * new key by then.
+   */
   async #exchange(connection: Connection, inbound?: Stream): Promise<void> {
     const peerId = connection.remotePeer.toString();
     const signal = AbortSignal.timeout(EXCHANGE_MS);
@@ -88,12 +95,16 @@ export class KeyNews {
     }
   }
 
+  /**
+   * Verifies the former keys that a peer claims. If a member is known by one of them, it records `peerId` as that
+   * member's new key.
+   */
   async #take(peerId: string, message: unknown): Promise<void> {
     const claimed = formerKeysSchema.parse(message);
     const ownerOf = (keys: readonly string[]) => this.#stated.find((peer) => keys.includes(peer.peerId));
     if (ownerOf(claimed.map((key) => key.peerId)) === undefined || !this.#proofs.take(peerId, performance.now()))
       return;
-    const former = await provenFormer(peerId, claimed);
+    const former = await provenFormerKeys(peerId, claimed);
     const peer = ownerOf(former);
     if (peer === undefined || this.#node.isMember(peerId)) return;
     this.#known.set(peer.id, { peerId, former });

@@ -30,7 +30,7 @@ export interface LanDiscoveryOptions {
   isMissing(): boolean;
   /** The stored hash of a join token's secret. */
   tokenHash(tokenId: string): string | undefined;
-  /** A host that knows the cluster has reported a host's address. */
+  /** Called when a host of the cluster has announced its addresses. */
   onPlace(peerId: string, addresses: readonly string[]): void;
   readonly pollMs?: number;
 }
@@ -61,7 +61,7 @@ export class LanDiscovery {
     this.#polls = 0;
     this.#calls = 0;
     this.#ear.hear(this.#options.exits());
-    if (this.#options.isMissing()) this.#call();
+    if (this.#options.isMissing()) this.#announce();
   }
 
   stop(): void {
@@ -69,6 +69,7 @@ export class LanDiscovery {
     this.#ear.close();
   }
 
+  /** Announces this host, with back-off, while a member is missing. */
   #inspect(): void {
     if (!this.#options.isMissing()) {
       this.#polls = 0;
@@ -79,10 +80,10 @@ export class LanDiscovery {
     if (this.#polls < backoffDelay(this.#calls + 1, [1, MAX_POLLS])) return;
     this.#polls = 0;
     this.#calls += 1;
-    this.#call();
+    this.#announce();
   }
 
-  #call(): void {
+  #announce(): void {
     if (this.#addresses.length > 0) void sendToLan(this.#options.exits(), this.#seal('here', this.#key));
   }
 

@@ -16,9 +16,15 @@ import { PeerAcceptor } from './peer-acceptor.ts';
 import { PEER_PROTOCOL, PeerLink, type PeerLinkStats } from './peer-link.ts';
 import { DEFAULT_TUNING, type TransportTuning } from './tuning.ts';
 
-/** A link between an agent and its relay takes part in one of so many checks. Otherwise pings would be most of its traffic. */
+/**
+ * A link between an agent and its relay may ping in only one of this many checks. Otherwise pings would be most of its
+ * traffic.
+ */
 const SPARSE_CHECKS = 10;
-/** Time in ms for which a link outlasts a change of this host's addresses, or the last other stream to its peer. */
+/**
+ * Time in ms for which an otherwise unneeded link is kept after this host's addresses change, or after the last other
+ * stream to its peer ends.
+ */
 const HOLD_MS = 15_000;
 
 export interface Libp2pTransportOptions {
@@ -63,7 +69,7 @@ export class Libp2pTransport implements TransportPort {
   #stated: readonly PeerAddress[] | undefined;
   #addresses: readonly string[] = [];
   #movedAtMs = Number.NEGATIVE_INFINITY;
-  /** Until when it keeps links that `#dialling` does not ask for. */
+  /** By host id: the time until which a link is kept although `#dialling` does not ask for it. */
   readonly #heldMs = new Map<NodeId, number>();
   readonly #news: AddressNews;
   readonly #keys: KeyNews;
@@ -154,7 +160,10 @@ export class Libp2pTransport implements TransportPort {
     this.#nameServers();
   }
 
-  /** In a small cluster, these are all members. An agent also names its relays, and the leader the agents that it dials. */
+  /**
+   * Tells the node which hosts skip the handshake queue: those that this host dials. In a small cluster these are all
+   * members. They include an agent's relays, and the agents that the leader dials.
+   */
   #nameServers(): void {
     const ids = [...(this.#dialling?.only ?? this.#byId.keys())];
     this.#options.node.setServers(ids.flatMap((id) => this.peer(id) ?? []));
@@ -209,7 +218,7 @@ export class Libp2pTransport implements TransportPort {
     this.#news.announce(addresses);
   }
 
-  /** A possible address of a member, from another source than its own messages. */
+  /** Adds possible addresses of a member that did not come from its own messages. */
   heardOf(peerId: string, addresses: readonly string[]): void {
     this.#news.heardOf(peerId, addresses);
   }
@@ -279,7 +288,11 @@ export class Libp2pTransport implements TransportPort {
     this.#nameServers();
   }
 
-  /** An agent that has changed its own key or addresses is no part of a crowd, and must be back within its lease. */
+  /**
+   * The limits of the reconnect delay. An agent's delay grows with the cluster's size, to spread the handshakes when a
+   * server returns. An agent that has just changed its own key or addresses is exempt: it reconnects alone, and must do
+   * so within its lease.
+   */
   #backoff(): BackoffLimits {
     const hasChanged = performance.now() - Math.max(this.#movedAtMs, this.#options.node.rekeyedAtMs) < HOLD_MS;
     const crowd = this.#dialling?.answers === false && !hasChanged ? this.#byId.size : 0;
@@ -318,7 +331,10 @@ export class Libp2pTransport implements TransportPort {
     if (this.#dialling !== undefined) this.#checkUnlinked(now);
   }
 
-  /** Only a link notices a dead connection. So a peer has one while a copy or a console uses its connection. */
+  /**
+   * Keeps a link to each peer whose connection is used by a copy or a console, because only a link notices a dead
+   * connection. Also drops expired links, and closes unused connections.
+   */
   #checkUnlinked(now: number): void {
     const { node } = this.#options;
     for (const peerId of node.peersUsing((protocol) => protocol !== PEER_PROTOCOL && protocol !== ADDRESS_PROTOCOL)) {

@@ -19,7 +19,7 @@ function reasons({ address, port }: ListenKeys): Readonly<Record<string, string>
 }
 
 /** Errors that may be over at the next start: after a boot, an address can appear late. */
-const PASSING = new Set(['EADDRINUSE', 'EADDRNOTAVAIL']);
+const TRANSIENT = new Set(['EADDRINUSE', 'EADDRNOTAVAIL']);
 
 /** The error for addresses that libp2p cannot listen on. Its own message contains the system's, among much else. */
 export function listenError(addresses: readonly string[], cause: unknown, keys = USUAL_KEYS): N3xError {
@@ -30,6 +30,6 @@ export function listenError(addresses: readonly string[], cause: unknown, keys =
     return new N3xError(ERROR_CODES.config, `cannot listen on ${addresses.join(', ')}`, { cause });
   }
   return new N3xError(ERROR_CODES.config, `cannot listen on ${found?.[2]}: ${reason}`, {
-    details: { mayPass: PASSING.has(code) },
+    details: { mayPass: TRANSIENT.has(code) },
   });
 }

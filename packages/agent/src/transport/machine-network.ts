@@ -29,12 +29,15 @@ export interface MachineNetwork {
 const TABLE_BYTES = 64 * 1024;
 
 /** Flags of an IPv6 address, of linux/if_addr.h: IFA_F_TEMPORARY and IFA_F_DEPRECATED. */
-const PASSING_FLAGS = 0x01 | 0x20;
+const TRANSIENT_FLAGS = 0x01 | 0x20;
 /** Flags of a route, of linux/route.h: RTF_UP and RTF_REJECT. */
 const UP = 0x1;
 const REJECT = 0x200;
 
-/** A single address within the subnet of another one, such as the cluster's address. It may move to another machine. */
+/**
+ * Whether this is a /32 address within the subnet of another address of its interface, such as the cluster's virtual
+ * IP. It may move to another machine.
+ */
 function isFloating({ cidr }: NetworkInterfaceInfo, ofInterface: readonly NetworkInterfaceInfo[]): boolean {
   const own = parseSubnet(cidr ?? '');
   const subnets = ofInterface.flatMap((one) => parseSubnet(one.cidr ?? '') ?? []);
@@ -43,7 +46,7 @@ function isFloating({ cidr }: NetworkInterfaceInfo, ofInterface: readonly Networ
 
 /** Reads the machine's network state. Unavailable information is left out. */
 export function machineNetwork(): MachineNetwork {
-  const passing = passingAddresses(table('if_inet6'));
+  const passing = transientAddresses(table('if_inet6'));
   const addresses = Object.entries(networkInterfaces()).flatMap(([name, list]) =>
     (list ?? []).map((entry): MachineAddress => {
       const family = entry.family === 'IPv6' ? 6 : 4;
@@ -74,12 +77,12 @@ export function defaultRoutes(ipv4: string, ipv6: string): Set<string> {
 }
 
 /** Temporary and deprecated addresses in the kernel's table `if_inet6`. */
-export function passingAddresses(ipv6: string): Set<string> {
+export function transientAddresses(ipv6: string): Set<string> {
   const out = new Set<string>();
   for (const line of ipv6.split('\n')) {
     const [digits, , , , flags] = line.trim().split(/\s+/);
     if (digits === undefined || flags === undefined || !/^[0-9a-f]{32}$/.test(digits)) continue;
-    if ((Number.parseInt(flags, 16) & PASSING_FLAGS) === 0) continue;
+    if ((Number.parseInt(flags, 16) & TRANSIENT_FLAGS) === 0) continue;
     const groups = digits.match(/.{4}/g) ?? [];
     out.add(new URL(`http://[${groups.join(':')}]`).hostname.slice(1, -1));
   }

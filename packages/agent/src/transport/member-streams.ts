@@ -20,7 +20,7 @@ export const STORE_PROTOCOL = '/n3x/store/1';
 /** Protocol for giving the usage history of a VM to its new host. */
 export const HISTORY_PROTOCOL = '/n3x/history/1';
 
-/** A stream between members, and the way that it takes. */
+/** A stream between members, with the connection and the node that carry it. */
 export class MemberStream extends StreamDuplex {
   readonly protocol: string;
   readonly connection: Connection;

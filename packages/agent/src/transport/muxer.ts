@@ -7,7 +7,10 @@ import { asError } from './error-text.ts';
 const WINDOW_BYTES_MAX = 1024 * 1024;
 /** Streams may arrive with the end of the handshake, before libp2p listens for them. By default, eleven close the muxer. */
 const EARLY_STREAMS_MAX = 1_000;
-/** Limits of the frames that wait for a full connection. A peer could ask for answers without reading them. */
+/**
+ * Limits on the frames queued for a congested connection. Without them, a peer could request answers and never read
+ * them.
+ */
 const BACKLOG_FRAMES_MAX = 16_384;
 const BACKLOG_BYTES_MAX = 64 * 1024 * 1024;
 /** A frame's header (https://github.com/hashicorp/yamux/blob/master/spec.md#framing). Only data frames have a body. */

@@ -28,9 +28,9 @@ export interface PeerNodeOptions {
   readonly identity: Identity;
   /** Multiaddrs to listen on, such as `/ip4/0.0.0.0/tcp/4300`. May be empty. */
   readonly listen: readonly string[];
-  /** The keys that errors about `listen` name. */
+  /** The names of the configuration settings that `listen` comes from, for error messages. */
   readonly keys?: ListenKeys;
-  /** IP address that its own connections come from. By default the kernel chooses one. */
+  /** Source IP address of outgoing connections. By default the kernel chooses it. */
   readonly dialFrom?: string;
   readonly log: Log;
   /** Maximum number of concurrent connections from non-members. */
@@ -40,7 +40,7 @@ export interface PeerNodeOptions {
 }
 
 /** Accepts a stream opened by a peer. It must attach its listeners before it returns. */
-export type StreamTaker = (stream: Stream, connection: Connection) => void;
+export type StreamAcceptor = (stream: Stream, connection: Connection) => void;
 
 /** A libp2p node that is not started yet. */
 function newLibp2p(
@@ -81,18 +81,19 @@ function newLibp2p(
 
 /** The running libp2p node of a host. */
 export class PeerNode {
-  /** Monotonic time at which the last change of its key began. */
+  /** Monotonic time at which the last call of {@link rekey} began. */
   rekeyedAtMs = Number.NEGATIVE_INFINITY;
   #libp2p: Libp2p;
   readonly #filter: PeerFilter;
   readonly #listeners = new Set<Listener>();
-  readonly #served = new Map<string, readonly [StreamTaker, StreamHandlerOptions]>();
+  readonly #served = new Map<string, readonly [StreamAcceptor, StreamHandlerOptions]>();
   readonly #watchers = new Set<(peerId: string) => void>();
-  /** By peer id. libp2p's own list takes longer with every connection. */
+  /** Connections by peer id. A lookup in libp2p's own list gets slower with every connection. */
   readonly #connections = new Map<string, Connection[]>();
+  /** Connections that had no stream at the last {@link closeUnused}, and have not been used since. */
   #unused = new Set<Connection>();
-  /** Its addresses while it changes its key. */
-  #kept: string[] | undefined;
+  /** The listening addresses, saved for the duration of {@link rekey}. */
+  #addressesDuringRekey: string[] | undefined;
   #stopped = false;
   readonly #configured: readonly string[];
   /** Addresses of peers that are being dialled, by peer id. */
@@ -152,7 +153,10 @@ export class PeerNode {
     await libp2p.start();
   }
 
-  /** libp2p would keep a record of every peer that it has ever met, also of non-members. n3x has its own addresses. */
+  /**
+   * Deletes the records of a peer. libp2p would otherwise keep every peer that it has ever met, including non-members.
+   * n3x does not need libp2p's records, because it tracks addresses itself.
+   */
   #forget(libp2p: Libp2p, peer: PeerId): void {
     const peerId = peer.toString();
     this.#connections.delete(peerId);
@@ -169,15 +173,15 @@ export class PeerNode {
     if (this.#stopped) return;
     const options = { ...this.#options, identity };
     this.rekeyedAtMs = performance.now();
-    this.#kept = this.addresses();
-    const next = await newLibp2p(options, this.#kept, this.#filter, this.#dialled);
+    this.#addressesDuringRekey = this.addresses();
+    const next = await newLibp2p(options, this.#addressesDuringRekey, this.#filter, this.#dialled);
     for (const connection of this.#libp2p.getConnections()) connection.abort(new Error('this host changes its key'));
     await this.#libp2p.stop();
     this.#listeners.clear();
     this.#libp2p = next;
     this.#options = options;
     await this.#listen();
-    this.#kept = undefined;
+    this.#addressesDuringRekey = undefined;
     await this.#sibling?.rekey(identity);
   }
 
@@ -201,7 +205,7 @@ export class PeerNode {
     return this.#filter.directLinks;
   }
 
-  /** IP address that its connections come from, unless the kernel chooses it. */
+  /** Source IP address of outgoing connections. Undefined if the kernel chooses it. */
   get dialFrom(): string | undefined {
     return this.#options.dialFrom;
   }
@@ -216,7 +220,7 @@ export class PeerNode {
    * machine's addresses replace them, and public ones are missing until others have confirmed them.
    */
   addresses(): string[] {
-    if (this.#kept !== undefined) return this.#kept;
+    if (this.#addressesDuringRekey !== undefined) return this.#addressesDuringRekey;
     const out = new Set<string>();
     for (const listener of this.#listeners) {
       for (const address of listener.getAddrs()) out.add(this.#asConfigured(address.toString()));
@@ -224,6 +228,9 @@ export class PeerNode {
     return [...out];
   }
 
+  /**
+   * Replaces the IP in `address` with `0.0.0.0` or `::`, if the configuration has that wildcard and not the IP itself.
+   */
   #asConfigured(address: string): string {
     const [, family, ip, ...rest] = address.split('/');
     const unspecified = family === 'ip6' ? '::' : '0.0.0.0';
@@ -273,13 +280,17 @@ export class PeerNode {
     this.#filter.allowsNonMembers = allowed;
   }
 
-  /** Names further peers whose connections have no limits. They are no members. */
+  /**
+   * Sets the test for non-members that may connect without the limits on number and duration, such as accepted
+   * installers.
+   */
   expect(isExpected: (peerId: string) => boolean): void {
     this.#filter.isExpected = isExpected;
   }
 
   /**
-   * A connection to `peerId`: the open one, or the first one that an address provides. Rejects with libp2p's errors.
+   * Returns the open connection to `peerId`, or dials `addresses` and returns the first that connects. Rejects with
+   * libp2p's errors.
    */
   async connect(peerId: string, addresses: readonly string[], signal: AbortSignal): Promise<Connection> {
     const [open] = this.connections(peerId);
@@ -312,10 +323,11 @@ export class PeerNode {
       .sort((a, b) => b.timeline.open - a.timeline.open);
   }
 
-  /** The peers with an open stream of one of these protocols. */
-  *peersUsing(counts: (protocol: string) => boolean): Generator<string> {
+  /** Yields the peers with an open stream whose protocol passes the given test. */
+  *peersUsing(matches: (protocol: string) => boolean): Generator<string> {
     for (const [peerId, connections] of this.#connections) {
-      if (connections.some(({ streams }) => streams.some(({ protocol }) => protocol && counts(protocol)))) yield peerId;
+      if (connections.some(({ streams }) => streams.some(({ protocol }) => protocol && matches(protocol))))
+        yield peerId;
     }
   }
 
@@ -327,15 +339,15 @@ export class PeerNode {
     this.#unused = new Set(unused);
   }
 
-  /** Calls `listener` for each new connection, whichever side opened it. Returns a function that ends this. */
+  /** Calls `listener` for each new connection, whichever side opened it. Returns a function that unsubscribes. */
   onConnection(listener: (peerId: string) => void): () => void {
     this.#watchers.add(listener);
     return () => void this.#watchers.delete(listener);
   }
 
   /** Accepts streams of `protocol` from now on. `limits` applies per connection. */
-  async serve(protocol: string, taker: StreamTaker, limits: StreamHandlerOptions): Promise<void> {
-    const noting: StreamTaker = (stream, connection) => {
+  async serve(protocol: string, taker: StreamAcceptor, limits: StreamHandlerOptions): Promise<void> {
+    const noting: StreamAcceptor = (stream, connection) => {
       this.#unused.delete(connection);
       taker(stream, connection);
     };
@@ -383,6 +395,9 @@ class PeerFilter {
     return admitted;
   }
 
+  /**
+   * Records a new connection. If it is an inbound one from a non-member that is not expected, starts its time limit.
+   */
   opened(connection: Connection): void {
     const peerId = connection.remotePeer.toString();
     this.handshakes.opened(peerId, connection.remoteAddr.toString(), connection.direction);

@@ -19,20 +19,20 @@ export interface PeerAcceptorOptions {
   readonly tuning: TransportTuning;
   /** The member with a peer id. */
   memberOf(peerId: string): PeerAddress | undefined;
-  /** Whether this host's cluster is a recovered version of the one with that id. */
+  /** Whether this host's cluster was recovered from the cluster `clusterId`. */
   supersedes(clusterId: string): boolean;
-  /** Whether the host with that id has joined after this host's state. */
+  /** Whether that host's join is newer than this host's copy of the state. */
   joinedLater(id: NodeId): boolean;
   onMessage(from: NodeId, message: PeerMessage, peerId: string): void;
   /** The stream of a member has begun or ended. */
   onStream(id: NodeId): void;
-  /** A member keeps sending much data. */
+  /** Called when a member sends bulk data, at most once per `checkMs` for each stream. */
   onBusy(id: NodeId, connection: Connection): void;
 }
 
 /** Minimum time in ms between two log lines about the same peer and reason. */
 const LOG_QUIET_MS = 10_000;
-/** Least size of a piece of data that may keep a thin link busy. */
+/** Minimum size of a received chunk that counts as bulk data, which may saturate a slow link. */
 const BULK_BYTES = 16 * 1024;
 
 /** Accepts streams from peers. Reads only the newest one of each member. */
@@ -86,7 +86,7 @@ export class PeerAcceptor {
           this.#streams.delete(member.id);
           this.#options.onStream(member.id);
         }
-        if (problem instanceof WireError) this.#refusedBecause(peerId, member?.id, problem.reason, problem.message);
+        if (problem instanceof WireError) this.#recordRefusal(peerId, member?.id, problem.reason, problem.message);
       },
     });
     const timer = setTimeout(() => frames.abort(new Error('no hello in time')), tuning.openMs);
@@ -119,6 +119,7 @@ export class PeerAcceptor {
     for (const frames of [...this.#streams.values()]) frames.abort(new Error('this host ended the stream'));
   }
 
+  /** Checks the peer's hello and answers it. Returns the member, or undefined if the stream is refused. */
   #greet(peerId: string, frames: FrameStream, payload: Uint8Array): PeerAddress | undefined {
     const { hello, memberOf, supersedes, joinedLater } = this.#options;
     const theirs = decodeHello(payload, hello.version);
@@ -153,12 +154,13 @@ export class PeerAcceptor {
   }
 
   #refuse(peerId: string, frames: FrameStream, reason: RefusalReason): void {
-    this.#refusedBecause(peerId, undefined, reason, 'this host does not accept messages from the peer');
+    this.#recordRefusal(peerId, undefined, reason, 'this host does not accept messages from the peer');
     frames.send([encodeHello({ type: 'refusal', reason, version: this.#options.hello.version })]);
     void frames.close(1_000);
   }
 
-  #refusedBecause(peerId: string, peer: NodeId | undefined, reason: string, message: string): void {
+  /** Counts a refused stream and logs the reason, unless it was logged recently for this peer. */
+  #recordRefusal(peerId: string, peer: NodeId | undefined, reason: string, message: string): void {
     this.#refused++;
     const key = `${peerId} ${reason}`;
     const now = performance.now();

@@ -26,7 +26,7 @@ export interface PeerLinkOptions {
   readonly hello: Hello;
   readonly log: Log;
   readonly tuning: TransportTuning;
-  /** The pauses between attempts, as they are now. */
+  /** Returns the current limits for the pause between connection attempts. */
   backoff(): BackoffLimits;
   /** Called when the connection to the peer opens or closes. */
   onConnected(connected: boolean): void;
@@ -34,7 +34,7 @@ export interface PeerLinkOptions {
   onSuperseded(): void;
   /** The authenticated peer does not know this host. With `isBehind`, its state is older than this host's join. */
   onUnknown(isBehind: boolean): void;
-  /** Another key has answered at an address of the peer. */
+  /** Called when a host with a different key answers at one of the peer's addresses. */
   onOtherKey(): void;
 }
 
@@ -70,6 +70,7 @@ export class PeerLink {
   #dropped = 0;
   #sessions = 0;
 
+  /** Whether messages were sent since the last ping. */
   #unconfirmed = false;
   /** Deadline for the answer to the current ping, monotonic. */
   #answerDueMs: number | undefined;
@@ -98,7 +99,10 @@ export class PeerLink {
     return this.#queuedBytes + (this.#frames?.bufferedBytes ?? 0);
   }
 
-  /** The lower median. A pong is late if a host was busy, and early if the peer has sent it without a ping. */
+  /**
+   * The lower median of the recent round trips. The median ignores outliers: a pong is late if a host was busy, and
+   * early if the peer sent it without a ping.
+   */
   get #roundTripMs(): number {
     return this.#roundTripsMs.toSorted((a, b) => a - b)[(this.#roundTripsMs.length - 1) >> 1] ?? 0;
   }
@@ -126,12 +130,15 @@ export class PeerLink {
     this.#dropped++;
   }
 
-  /** The peer has connected, or its address was reported, so there is no reason to wait longer. */
+  /** Ends the pause before the next attempt. Call it when the peer has connected or its address was reported. */
   wake(): void {
     this.#wake?.();
   }
 
-  /** The peer has moved. A newer connection leads there, and the old one may be dead. */
+  /**
+   * Reconnects after the peer's address has changed. Abandons the stream if a newer connection exists, since the old
+   * connection may be dead.
+   */
   moved(): void {
     this.wake();
     const [newest] = this.#options.node.connections(this.#options.peer.peerId);
@@ -140,14 +147,14 @@ export class PeerLink {
   }
 
   /**
-   * The connection may be dead without any sign, for example after a change of this host's addresses. So it must answer
-   * soon.
+   * Requires a pong within a short time. Call it when the connection may have died silently, for example after this
+   * host's addresses changed.
    */
   doubt(nowMs: number): void {
     if (!this.#connected) return;
     const { doubtMs, deadMs } = this.#options.tuning;
     const dueMs = nowMs + Math.min(deadMs, doubtMs + 2 * this.#roundTripMs);
-    if (this.#answerDueMs === undefined) this.#ask(dueMs);
+    if (this.#answerDueMs === undefined) this.#sendPing(dueMs);
     else this.#answerDueMs = Math.min(this.#answerDueMs, dueMs);
   }
 
@@ -159,7 +166,7 @@ export class PeerLink {
     if (!this.#connected) return;
     const { node, peer, tuning } = this.#options;
     if (this.#answerDueMs === undefined) {
-      if (this.#unconfirmed && mayPing) this.#ask(nowMs + tuning.deadMs);
+      if (this.#unconfirmed && mayPing) this.#sendPing(nowMs + tuning.deadMs);
       return;
     }
     this.#answerDueMs += lateMs;
@@ -174,13 +181,16 @@ export class PeerLink {
     }
   }
 
-  /** Much data arrives on this connection. The answer to a ping may wait behind more of it. */
+  /**
+   * Extends the deadline of a pending ping while bulk data arrives on `connection`. The pong may be queued behind that
+   * data.
+   */
   busy(connection: Connection): void {
     if (connection === this.#connection && this.#answerDueMs !== undefined)
       this.#answerDueMs = performance.now() + this.#options.tuning.deadMs;
   }
 
-  #ask(dueMs: number): void {
+  #sendPing(dueMs: number): void {
     this.#unconfirmed = false;
     this.#answerDueMs = dueMs;
     this.#askedAtMs = Date.now();
@@ -208,6 +218,7 @@ export class PeerLink {
     this.#wake?.();
   }
 
+  /** Connects and reconnects, with back-off, until the link is closed. */
   async #run(): Promise<void> {
     const { node, hello, peer, tuning } = this.#options;
     if (hello.hostId > peer.id && node.connections(peer.peerId).length === 0) await this.#sleep(tuning.courtesyMs);
@@ -221,13 +232,15 @@ export class PeerLink {
       this.#report(errorText(ended));
       const withOtherKey = otherKeys(ended);
       if (withOtherKey !== 'none') this.#options.onOtherKey();
-      // Both hosts may have new keys. If their first exchange fails, a long pause would cost them their leases.
-      const isHopeless = withOtherKey === 'all' && (node.formerKeys.length === 0 || pause >= tuning.backoffLastMs);
-      await this.#sleep((isHopeless ? tuning.takenOverMs : pause) * (0.5 + Math.random() / 2));
+      // Pause for a long time if other keys answered at all addresses. But if this host has changed its key, the peer
+      // may have done so too, so use up the normal back-off first. A long pause after a failed first exchange would
+      // cost both hosts their leases.
+      const isTakenOver = withOtherKey === 'all' && (node.formerKeys.length === 0 || pause >= tuning.backoffLastMs);
+      await this.#sleep((isTakenOver ? tuning.takenOverMs : pause) * (0.5 + Math.random() / 2));
     }
   }
 
-  /** Logs a reason only when it changes. */
+  /** Logs why the peer is unavailable. A repeated reason is logged only at debug level. */
   #report(problem: string): void {
     const level = problem === this.#lastProblem ? 'debug' : 'info';
     this.#lastProblem = problem;
@@ -244,7 +257,8 @@ export class PeerLink {
     try {
       const connection = await node.connect(peer.peerId, this.#addresses, attempt.signal);
       this.#connection = connection;
-      // A busy server would never catch up if its peers threw finished handshakes away.
+      // Restart the time limit after each step. A busy server would never catch up if its peers discarded finished
+      // handshakes.
       timer.refresh();
       try {
         const stream = await connection.newStream([PEER_PROTOCOL], { signal: attempt.signal });
@@ -279,6 +293,7 @@ export class PeerLink {
     }
   }
 
+  /** Handles a frame from the peer: first its hello or refusal, then pongs. `timer` is the time limit for the hello. */
   #received(payload: Uint8Array, timer: NodeJS.Timeout): void {
     const tookMs = performance.now() - this.#sentMs;
     if (!this.#connected) this.#roundTripsMs = [tookMs];

@@ -1,6 +1,6 @@
 /**
- * Tests the way between two hosts. The asking host uses a temporary key and a new connection, so a test that hangs never
- * delays the cluster's own messages. Its real key signs the temporary one.
+ * Tests the network path between two hosts. The asking host uses a temporary key and a new connection, so a test that
+ * hangs never delays the cluster's own messages. Its real key signs the temporary key.
  */
 
 import { once } from 'node:events';
@@ -18,15 +18,17 @@ import { PeerNode } from './node.ts';
 export const PROBE_PROTOCOL = '/n3x/probe/1';
 
 const LARGE_BYTES = 65_536;
-/** Fills a jumbo frame, and still passes a thin link in time. */
+/** Large enough to fill a jumbo frame, and small enough to cross a slow link in time. */
 const PACKET_BYTES = 9_216;
 const MESSAGE_BYTES_MAX = LARGE_BYTES + 8192;
-/** Time limits in ms. The first allows for one lost packet. */
+/** Time limits in ms for a TCP connection attempt (allowing for one lost packet), and for one request. */
 const KNOCK_MS = 2_000;
 const EXCHANGE_MS = 4_000;
 /** Time limit in ms for the large message, in addition to eight round trips. */
 const LARGE_MS = 1_500;
-/** Time limit in ms for all probes, so that a distant host does not cost an examination the results of the others. */
+/**
+ * Time limit in ms for all probes of one `Prober`, so that one distant host cannot hold up the results of the others.
+ */
 const ALL_MS = 6_500;
 
 const addresses = z.array(z.string().max(256)).max(16);
@@ -57,7 +59,7 @@ export type Knock = z.infer<typeof knockSchema>;
 const digest = z.string().max(64);
 const answerSchema = z
   .object({
-    /** Why the asking host is no member, or could not join. */
+    /** Why the asking host is not a member, or could not join. */
     refusal: z.object({ code: z.string().max(64), message: z.string().max(512) }),
     name: nameSchema,
     nowMs: z.number(),
@@ -72,6 +74,7 @@ const answerSchema = z
   .partial();
 export type ProbeAnswer = z.infer<typeof answerSchema>;
 
+/** The bytes that a host signs to prove that a temporary key belongs to it. */
 function statement(temporary: string): Uint8Array {
   return Buffer.from(`n3x probes with the key ${temporary}`);
 }
@@ -82,7 +85,10 @@ export function endpointOf(address: string): { host: string; port: number } {
   return { host, port: Number(port) };
 }
 
-/** Tries all addresses at the same time. Returns the open ones, after a short wait for those behind the first. */
+/**
+ * Tries a TCP connection to all addresses at once. Returns the best result and the addresses that accepted. After the
+ * first success, the others get another 200 ms.
+ */
 export async function knock(targets: readonly string[]): Promise<{ result: Knock; open: string[] }> {
   const over = new AbortController();
   const timers = [setTimeout(() => setImmediate(() => over.abort()), KNOCK_MS)];
@@ -130,9 +136,11 @@ export interface Probed {
   /** `stranger`: a host with another key answers. */
   readonly port: Knock | 'stranger';
   readonly hello?: ProbeAnswer;
-  /** How far the other clock is ahead at least, in ms. Negative if it is behind. */
+  /** Lower bound for how far the other host's clock is ahead, in ms. Negative if it is behind. */
   readonly aheadMs?: number;
+  /** Whether large packets get through. */
   readonly passesLarge?: boolean;
+  /** The result of the other host's attempt to connect back to the asking host. */
   readonly back?: Knock | undefined;
   /** Set if the time ran out. */
   readonly isCutShort?: true;
@@ -156,7 +164,10 @@ export class Prober {
     return new Prober(node, { peerId, signature, join });
   }
 
-  /** Tests the way to a host. Only a host with this key gets a request. Without `onHello`, the test ends after the first answer. */
+  /**
+   * Tests the path to the host `peerId` at the addresses `targets`. Requests are sent only to a host that proves this
+   * id. Without `onHello`, the test ends after the first answer.
+   */
   probe(peerId: string, targets: readonly string[], onHello?: (hello: ProbeAnswer) => void): Promise<Probed> {
     const soFar: Probed = { port: 'silent', isCutShort: true };
     return Promise.race([this.#test(peerId, targets, soFar, onHello), this.#over.then(() => ({ ...soFar }))]);
@@ -187,11 +198,11 @@ export class Prober {
     const back = (await this.#ask(connection, { type: 'back' }))?.back;
     if (back === undefined) return { port, hello, aheadMs };
     Object.assign(soFar, { back });
-    // This is last, because nothing passes a connection after a lost large packet.
+    // Test large packets last, because a lost one blocks the connection for all later data.
     const passes = async (bytes: number, limitMs: number) =>
       (await this.#ask(connection, { type: 'echo', padding: 'x'.repeat(bytes) }, limitMs))?.padding?.length === bytes;
     const found = { port, hello, aheadMs, back };
-    // The probes of several hosts may share a thin link.
+    // Allow extra time, because the probes of several hosts may share a slow link.
     if (!(await passes(PACKET_BYTES, Math.max(largeMs, EXCHANGE_MS)))) return { ...found, passesLarge: false };
     return (await passes(LARGE_BYTES, largeMs)) ? { ...found, passesLarge: true } : { ...found, isCutShort: true };
   }

@@ -32,7 +32,10 @@ export function racingDials<Components>(
   };
 }
 
-/** Rejects with an `AggregateError` when no address works. */
+/**
+ * Dials the addresses with staggered starts, and resolves with the first connection. Rejects with an `AggregateError`
+ * when no address works.
+ */
 function race(dial: Dial, addresses: readonly Multiaddr[], options: Parameters<Dial>[1]): Promise<Connection> {
   return new Promise((resolve, reject) => {
     const attempts = new Set<AbortController>();

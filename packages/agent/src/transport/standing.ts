@@ -1,6 +1,7 @@
 /**
- * Tells any host on request whether this host belongs to a cluster. A host asks the others before it creates a cluster.
- * A member with an older n3x does not know this protocol. But it accepts joins, which shows that it is a member.
+ * Tells any host on request whether this host belongs to a cluster or is about to create one (its "standing"). A host
+ * asks the others before it creates a cluster. A member with an older n3x does not know this protocol, but it accepts
+ * joins, which shows that it is a member.
  */
 import { z } from 'zod';
 import { JOIN_PROTOCOL } from './join-server.ts';
@@ -13,13 +14,13 @@ const MAX_BYTES = 1024;
 const standingSchema = z.object({
   /** Whether it is a member of any cluster. */
   member: z.boolean(),
-  /** Whether its configuration tells it to create one. */
+  /** Whether its configuration tells it to create (found) a cluster. */
   founds: z.boolean(),
 });
 /** The answer of a host. */
 export type Standing = z.infer<typeof standingSchema>;
 
-/** Starts to answer. */
+/** Answers each request with the current result of `standing`. */
 export async function serveStanding(node: PeerNode, standing: () => Standing): Promise<void> {
   const taker = (stream: Parameters<typeof jsonExchange>[0]): void => {
     const exchange = jsonExchange(stream, MAX_BYTES);

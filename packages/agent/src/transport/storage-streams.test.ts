@@ -6,7 +6,7 @@ import t, { type Test } from 'tap';
 import { jsonExchange } from './json-exchange.ts';
 import { MemberStreams, type MemberStreamsOptions, VOLUME_PROTOCOL } from './member-streams.ts';
 import { PEER_PROTOCOL } from './peer-link.ts';
-import { STORAGE_ADDRESS_PROTOCOL, type StoragePlace, StorageStreams } from './storage-streams.ts';
+import { STORAGE_ADDRESS_PROTOCOL, type StorageEndpoint, StorageStreams } from './storage-streams.ts';
 import { introduce, loopbackMember, loopbackNode, stopAll, until } from './test-loopback.ts';
 import { testPort } from './test-port.ts';
 
@@ -96,7 +96,7 @@ async function relay(t: Test, source: Side, limit = Number.POSITIVE_INFINITY) {
   return seen;
 }
 
-const addressOf = ({ ip, port }: StoragePlace): string => `/ip4/${ip}/tcp/${port}`;
+const addressOf = ({ ip, port }: StorageEndpoint): string => `/ip4/${ip}/tcp/${port}`;
 const usual = (level: string, message: RegExp) => ({ level, event: 'transport.storageNotUsed', fields: { message } });
 
 t.test('a copy goes between the storage addresses, on a connection that ends with it', async (t) => {

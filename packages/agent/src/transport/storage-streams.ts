@@ -2,8 +2,8 @@
  * Streams for copies of volumes, over the storage network where both hosts have one.
  *
  * A second libp2p node listens on the storage address. It has the host's identity and serves only copies, so nothing
- * else can use its connections. Before each copy, the target asks the source for that address over their usual
- * connection. So the cluster's state needs no storage addresses, and none is ever out of date.
+ * else can use its connections. Before each copy, the target asks the source for that address over the cluster network
+ * (the "usual" connection). So the cluster's state needs no storage addresses, and none is ever out of date.
  */
 import { isIPv6 } from 'node:net';
 import type { Connection, Stream } from '@libp2p/interface';
@@ -29,19 +29,22 @@ const placeSchema = z.object({ ip: z.union([z.ipv4(), z.ipv6()]), port: z.int().
 const answerSchema = z.union([z.null(), placeSchema, z.object({ problem: z.string().max(1024) })]);
 
 /** An IP address and a TCP port on the storage network. */
-export type StoragePlace = z.infer<typeof placeSchema>;
+export type StorageEndpoint = z.infer<typeof placeSchema>;
 
 /** Options for the streams of copies. */
 export interface StorageStreamsOptions extends MemberStreamsOptions {
-  /** Returns this host's current place, and throws while it has none. Null without a storage network. */
-  readonly place: (() => StoragePlace) | null;
-  /** Time limit in ms after which a copy takes the usual way. */
+  /**
+   * Returns this host's current IP and port on the storage network, and throws while it has none. Null without a
+   * storage network.
+   */
+  readonly place: (() => StorageEndpoint) | null;
+  /** Time limit in ms after which a copy falls back to the cluster network. */
   readonly openMs?: number;
 }
 
 interface Listening {
   readonly node: PeerNode;
-  readonly place: StoragePlace;
+  readonly place: StorageEndpoint;
 }
 
 /** Opens and accepts the streams of one protocol, and prefers the storage network. */
@@ -78,7 +81,10 @@ export class StorageStreams {
     await this.#listening?.node.stop();
   }
 
-  /** Opens a stream to a member, and logs its way. Throws `N3X_UNREACHABLE` when the usual way fails too. */
+  /**
+   * Opens a stream to a member, and logs which network it uses. Throws `N3X_UNREACHABLE` when the fallback to the
+   * cluster network fails too.
+   */
   async open(hostId: NodeId): Promise<MemberStream> {
     const peer = this.#options.transport.peer(hostId);
     const tried = peer === undefined ? 'the other host is unknown' : await this.#overStorage(peer).catch(asError);
@@ -90,7 +96,10 @@ export class StorageStreams {
     return duplex;
   }
 
-  /** A stream, or the reason why these hosts have no common storage network. Rejects when their network fails. */
+  /**
+   * Opens a stream over the storage network, or returns the reason why the two hosts do not share one. Rejects when
+   * that network fails.
+   */
   async #overStorage(peer: PeerAddress): Promise<MemberStream | string> {
     const { node, place, log, openMs = OPEN_MS } = this.#options;
     if (place === null) return 'this host has no network.storage';
@@ -119,8 +128,11 @@ export class StorageStreams {
     }
   }
 
-  /** Opens a connection that ends with its copies. Nothing would notice if an idle one died. */
-  async #dial(node: PeerNode, peer: PeerAddress, place: StoragePlace, signal: AbortSignal): Promise<MemberStream> {
+  /**
+   * Connects to the peer's storage address, checks the MTU and opens a stream. The connection closes with its last
+   * stream, because nothing would notice if an idle connection died.
+   */
+  async #dial(node: PeerNode, peer: PeerAddress, place: StorageEndpoint, signal: AbortSignal): Promise<MemberStream> {
     const { maxStreams } = this.#options;
     const failure = (what: string) => (error: unknown) => {
       throw new Error(`${place.ip} port ${place.port} ${what}: ${errorText(signal.aborted ? signal.reason : error)}`);
@@ -150,6 +162,10 @@ export class StorageStreams {
     connection.close().catch((error: unknown) => connection.abort(asError(error)));
   }
 
+  /**
+   * Starts listening if necessary, and returns what this host tells peers: its storage address, a problem, or null
+   * without a storage network.
+   */
   async #ownAnswer(): Promise<z.infer<typeof answerSchema>> {
     const { place, log } = this.#options;
     try {
@@ -161,8 +177,11 @@ export class StorageStreams {
     }
   }
 
-  /** The node on the current storage address. An address may appear late, and DHCP may change it. */
-  async #listen(findPlace: () => StoragePlace): Promise<Listening> {
+  /**
+   * Returns the node that listens on the current storage address, starting or replacing it as needed. An address may
+   * appear late, and DHCP may change it.
+   */
+  async #listen(findPlace: () => StorageEndpoint): Promise<Listening> {
     if (this.#stopped) throw new Error('n3xd is stopping');
     const place = findPlace();
     if (this.#listening?.place.ip === place.ip) return this.#listening;
@@ -172,7 +191,7 @@ export class StorageStreams {
     return await this.#starting;
   }
 
-  async #moveTo(place: StoragePlace): Promise<Listening> {
+  async #moveTo(place: StorageEndpoint): Promise<Listening> {
     const former = this.#listening;
     this.#listening = undefined;
     await former?.node.stop();
@@ -209,7 +228,7 @@ export class StorageStreams {
   }
 }
 
-function multiaddrOf({ ip, port }: StoragePlace): string {
+function multiaddrOf({ ip, port }: StorageEndpoint): string {
   return `/ip${isIPv6(ip) ? 6 : 4}/${ip}/tcp/${port}`;
 }
 

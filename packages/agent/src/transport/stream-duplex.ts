@@ -5,8 +5,8 @@ import { asError } from './error-text.ts';
 import { StreamWriter } from './stream-writer.ts';
 
 /**
- * Takes over a stream. Nobody else may read from it or write to it afterwards. A broken connection looks like its end, so a
- * protocol must mark the end of its data.
+ * Takes over a stream. Nobody else may read from it or write to it afterwards. A broken connection looks like a normal
+ * end of the stream, so a protocol must mark the end of its data.
  */
 export class StreamDuplex extends Duplex {
   readonly #stream: Stream;

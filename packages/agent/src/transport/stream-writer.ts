@@ -7,7 +7,9 @@ import { asError } from './error-text.ts';
 
 export const SLICE_BYTES = 32 * 1024;
 
-/** When a full connection has room again, `control` streams write before `bulk` streams, which so cannot starve them. */
+/**
+ * When a congested connection can send again, `control` streams write first, so that `bulk` streams cannot starve them.
+ */
 export type Priority = 'control' | 'bulk';
 
 export class StreamWriter {

@@ -14,19 +14,23 @@ export const formerKeysSchema = z
 /** The former keys of a host, the latest first. */
 export type FormerKeys = z.infer<typeof formerKeysSchema>;
 
+/** The bytes that an old key signs to name its successor. */
 function statement(from: string, to: string): Uint8Array {
   return Buffer.from(`n3x host key ${from} is replaced by ${to}`);
 }
 
-/** A new identity, signed by its predecessor. */
-export async function succeed({ peerId, privateKey, formerKeys = [] }: Identity): Promise<Identity> {
+/** Creates a new identity, and signs it with the key of the given one. */
+export async function createSuccessor({ peerId, privateKey, formerKeys = [] }: Identity): Promise<Identity> {
   const next = await createIdentity();
   const signature = Buffer.from(await privateKey.sign(statement(peerId, next.peerId))).toString('hex');
   return { ...next, formerKeys: [{ peerId, signature }, ...formerKeys].slice(0, FORMER_KEYS_MAX) };
 }
 
-/** The keys that `current` has provably replaced, the latest first. A connection must have proven `current` itself. */
-export async function provenFormer(current: string, formerKeys: FormerKeys): Promise<string[]> {
+/**
+ * Verifies the chain of signatures, and returns the keys that `current` has provably replaced, the latest first. The
+ * caller must already have authenticated `current` through a connection.
+ */
+export async function provenFormerKeys(current: string, formerKeys: FormerKeys): Promise<string[]> {
   const proven: string[] = [];
   for (const { peerId, signature } of formerKeys) {
     const key = peerIdToKey(peerId);

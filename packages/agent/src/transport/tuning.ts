@@ -14,8 +14,8 @@ export interface TransportTuning {
   readonly backoffFirstMs: number;
   readonly backoffLastMs: number;
   /**
-   * Pause after another host has answered at each of the peer's addresses. News about the peer, or its own connection,
-   * ends it.
+   * Pause after a different host has answered at each of the peer's addresses. It ends early if the peer connects or
+   * its address is reported.
    */
   readonly takenOverMs: number;
   /** Time limit for each of three steps: dialling, opening a stream, and the exchange of hellos. */
@@ -26,7 +26,7 @@ export interface TransportTuning {
   readonly checkMs: number;
   /** Time after which a connection with unconfirmed data counts as dead. */
   readonly deadMs: number;
-  /** The same when there is a reason to suspect that it is dead, in addition to two round trips. */
+  /** Replaces `deadMs` when the connection is suspected to be dead. Two round trips are added to it. */
   readonly doubtMs: number;
 }
 

@@ -23,14 +23,17 @@ export function scheduleView(state: ClusterState, schedule: BackupSchedule, nowM
   };
 }
 
-/** A job without the description of the VM that it saves. `sees` says which jobs it may name; by default those of its project. */
+/**
+ * Returns a job without its `saved` description of the VM. A waiting job also shows the job that blocks it, by name
+ * only if the predicate allows that. By default, jobs of the same project are named.
+ */
 export function jobView(
   state: ClusterState,
   stored: BackupJob,
-  sees = (name: string): boolean => projectOf(name) === projectOf(stored.name),
+  mayName = (name: string): boolean => projectOf(name) === projectOf(stored.name),
 ): JobView {
   const { saved: _, ...job } = stored;
   const other = job.state === 'waiting' ? jobInTheWay(state, stored, activeJobs(state)) : undefined;
   if (other === undefined) return job;
-  return { ...job, waitsFor: { type: other.type, ...(sees(other.name) && { name: other.name }) } };
+  return { ...job, waitsFor: { type: other.type, ...(mayName(other.name) && { name: other.name }) } };
 }

@@ -1,4 +1,7 @@
-/** The places where a guest's own configuration keeps data, each with what protects it. */
+/**
+ * Builds the `data` field of a VM's view. It lists the VM's data places (the disk images, shares and devices in which
+ * the guest's own configuration keeps data), and says how each is protected.
+ */
 
 import type { VmView } from '@n3x/core/api/schemas';
 import { newestReplica } from '@n3x/core/machine/snapshot/replicas';

@@ -1,4 +1,7 @@
-/** Finds out whether a host is as it should be: as its flake says, and as its last rollout left it. */
+/**
+ * Detects drift: differences between the system that a host runs and what its flake describes or its last rollout
+ * installed.
+ */
 import type { HostDrift } from '@n3x/core/api/host-system-routes';
 import { hostOf } from '@n3x/core/machine/rollout/guard';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -6,7 +9,7 @@ import type { Rollout } from '@n3x/core/model/rollout/rollout';
 import { isTaken, type RolloutHost } from '@n3x/core/model/rollout/rollout-host';
 import type { SystemFacts } from '../drivers/system/inspection.ts';
 
-/** The rollouts with this host, the last one first. */
+/** Returns the rollouts that include the host `name`, newest first, each with the host's entry (`one`). */
 function rolloutsOf(state: ClusterState, name: string): { readonly rollout: Rollout; readonly one: RolloutHost }[] {
   const hostId = state.hostByName(name)?.id ?? 0;
   return [...state.table('rollout').all()]
@@ -17,7 +20,10 @@ function rolloutsOf(state: ClusterState, name: string): { readonly rollout: Roll
     });
 }
 
-/** The flake that the host was last meant to run, as the user named it. Plans and mere tries do not count. */
+/**
+ * Returns the flake that the host was last meant to run, as the user named it. Only rollouts with the action `switch`
+ * count, unless they are merely planned or were aborted before this host.
+ */
 export function lastFlake(state: ClusterState, name: string): string | undefined {
   const last = rolloutsOf(state, name).find(({ rollout, one }) => {
     const wasDropped = rollout.state === 'aborted' && one.step === 'skipped';
@@ -26,8 +32,8 @@ export function lastFlake(state: ClusterState, name: string): string | undefined
   return last?.rollout.spec.flake;
 }
 
-/** The system on which a rollout has left its host. Undefined when it never came to that. */
-function leftOn({ step, back, from, to }: RolloutHost): string | undefined {
+/** Returns the system that a rollout left running on the host. Undefined if the host's step has no final result. */
+function systemAfterRollout({ step, back, from, to }: RolloutHost): string | undefined {
   switch (step) {
     case 'unchanged':
       return to;
@@ -35,7 +41,7 @@ function leftOn({ step, back, from, to }: RolloutHost): string | undefined {
       return from;
     case 'updated':
     case 'returned':
-      // A host that was taken back has its previous system in `to`.
+      // For a host that was rolled back, `to` holds its previous system.
       return (step === 'updated') === (back !== true) ? to : from;
     default:
       return undefined;
@@ -46,8 +52,8 @@ function leftOn({ step, back, from, to }: RolloutHost): string | undefined {
 export function driftOf(state: ClusterState, name: string, facts: SystemFacts): HostDrift {
   const { running, next, reboot, flake, wanted, problem } = facts;
   const all = rolloutsOf(state, name);
-  const last = all.find(({ one }) => leftOn(one) !== undefined);
-  const left = last === undefined ? undefined : leftOn(last.one);
+  const last = all.find(({ one }) => systemAfterRollout(one) !== undefined);
+  const left = last === undefined ? undefined : systemAfterRollout(last.one);
   const items: HostDrift['items'] = [];
   if (wanted !== undefined && wanted !== running) {
     items.push({ kind: 'flake', message: 'the flake describes another system' });

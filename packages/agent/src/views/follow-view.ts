@@ -1,4 +1,7 @@
-/** Follows in the form for clients. */
+/**
+ * Builds the views that clients get of a follow: its state, what it waits for, and the commit and drift of each host
+ * and object.
+ */
 
 import type { FollowDetail, FollowView } from '@n3x/core/api/follow-routes';
 import { firstFew } from '@n3x/core/base/first-few';
@@ -25,10 +28,11 @@ import {
   notedCommits,
 } from '@n3x/core/model/follow/follow';
 import { isWithin, nextOpening } from '@n3x/core/model/follow/window';
-import { isThrough } from '@n3x/core/model/rollout/rollout-host';
+import { isHostDone } from '@n3x/core/model/rollout/rollout-host';
 
 type FollowedObject = FollowDetail['objects'][number];
 
+/** Returns what the change in progress waits for. Undefined if there is no change, or it is not waiting. */
 function waitOf(state: ClusterState, follow: Follow, nowMs: number): { on: Awaited; message: string } | undefined {
   if (!isChanging(follow)) return undefined;
   const next = nextOf(state, follow, nowMs);
@@ -37,14 +41,15 @@ function waitOf(state: ClusterState, follow: Follow, nowMs: number): { on: Await
   const ready = rollout ? hostsOf(state, rollout).filter(({ step }) => step === 'ready') : [];
   const blocker = rollout && ready.map((one) => followBlocker(state, rollout, one)).find(Boolean);
   if (blocker === undefined && next.on !== 'window') return next;
-  // The log learns a moment later that the window is open.
+  // The replicated state records an opening of the window slightly late, so check the clock too.
   const { window } = follow.settings;
   return window && isWithin(nextOpening(window, nowMs), nowMs)
     ? undefined
     : { on: 'window', message: blocker ?? next.message };
 }
 
-function standing(state: ClusterState, follow: Follow, nowMs: number): Pick<FollowView, 'state' | 'message'> {
+/** Derives the state and the message to show for a follow. */
+function statusOf(state: ClusterState, follow: Follow, nowMs: number): Pick<FollowView, 'state' | 'message'> {
   const problems = followProblems(state, follow, nowMs);
   const failure = problems.find(({ code }) => code === 'FollowFailed')?.message;
   const block = problems.find(({ code }) => code === 'FollowBlocked')?.message;
@@ -68,6 +73,7 @@ function driftText(state: ClusterState, follow: Follow): string {
   return names.length === 0 ? '' : `drift in ${firstFew(names, 4)}`;
 }
 
+/** Returns the commit that awaits a user's approval, with the reason. Null if there is none. */
 function approvalOf(follow: Follow): FollowView['approval'] {
   const { change } = follow;
   const open = change && !change.approved && !goesBack(change) ? change.steps.slice(change.applied) : [];
@@ -87,7 +93,7 @@ export function followView(state: ClusterState, follow: Follow, nowMs: number): 
     createdAtMs,
     settings,
     key: state.table('key').get(follow.key.id)?.name ?? null,
-    ...standing(state, follow, nowMs),
+    ...statusOf(state, follow, nowMs),
     waitsOn: waitOf(state, follow, nowMs)?.on ?? null,
     deployed: deployed ? { commit: deployed.commit, subject: deployed.subject, atMs: deployed.atMs } : null,
     change: change
@@ -114,7 +120,7 @@ function hostViews(state: ClusterState, { hosts, change, behind = [] }: Follow):
     const part = parts.get(id);
     const own = known.get(id);
     if (part === undefined && own === undefined && !left.has(name)) return [];
-    if (change && (part?.step === 'updated' || (part?.back && !isThrough(part))))
+    if (change && (part?.step === 'updated' || (part?.back && !isHostDone(part))))
       return {
         name,
         commit: change.commit,
@@ -122,11 +128,12 @@ function hostViews(state: ClusterState, { hosts, change, behind = [] }: Follow):
         pending: part.back ? { step: part.step, way: part.way ?? null } : null,
       };
     const drift = own?.runs === undefined ? null : `it runs another system: ${own.runs}`;
-    const pending = part && !isThrough(part) ? { step: part.step, way: part.way ?? null } : null;
+    const pending = part && !isHostDone(part) ? { step: part.step, way: part.way ?? null } : null;
     return { name, commit: own?.commit ?? null, drift, pending };
   });
 }
 
+/** Describes how an object differs from its declaration. Null if it matches. */
 function driftOf(
   state: ClusterState,
   reference: Reference & { digest?: number | undefined },
@@ -146,6 +153,7 @@ function objectViews(state: ClusterState, { deployed, change, strays, collection
     const before = views.get(referenceText({ kind, name })) ?? { commit: null, drift: null, pending: null };
     views.set(referenceText({ kind, name }), { ...before, kind, name, collection, ...facts });
   };
+  // A stray is an object that still has the declaration of a failed or replaced commit.
   const stray = new Map(strays.map((one) => [referenceText(one), one.commit]));
   for (const collection of collections)
     for (const one of membersOf(state, collection))
@@ -159,8 +167,9 @@ function objectViews(state: ClusterState, { deployed, change, strays, collection
   for (const [key, one] of views) views.set(key, { ...one, commit: stray.get(key) ?? one.commit });
   if (change === undefined) return [...views.values()];
   const { steps, applied, undo, commit } = change;
-  const arrived = goesBack(change) ? undo : steps.slice(0, applied);
-  for (const { collection, items } of arrived) for (const one of items) put(one, collection, { commit, drift: null });
+  const appliedSteps = goesBack(change) ? undo : steps.slice(0, applied);
+  for (const { collection, items } of appliedSteps)
+    for (const one of items) put(one, collection, { commit, drift: null });
   for (const { collection, items, interrupts, deletes } of goesBack(change) ? [] : steps.slice(applied)) {
     for (const { action, fields, startsEmpty, ...one } of items)
       put(one, collection, { pending: { action, fields, interrupts, deletes, ...(startsEmpty && { startsEmpty }) } });
@@ -168,7 +177,7 @@ function objectViews(state: ClusterState, { deployed, change, strays, collection
   return [...views.values()];
 }
 
-/** A follow with its hosts, and with the objects that the caller sees. */
+/** Returns a follow with its hosts, and with the objects that the caller may see. */
 export function followDetail(
   state: ClusterState,
   follow: Follow,

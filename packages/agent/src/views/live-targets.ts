@@ -8,13 +8,17 @@ import { qemuProblem } from '@n3x/core/model/host/qemu';
 import { someNames } from '@n3x/core/model/placement/cpu-names';
 import { bootOf, type Vm } from '@n3x/core/model/vm/vm';
 
+/** Returns why the VM cannot migrate live to `host`. Undefined if it can. */
 function obstacleAt(state: ClusterState, vm: Vm, host: Host): string | undefined {
   const boot = bootOf(vm.spec.source);
   const problem = boot && qemuProblem(host.facts?.qemu, boot, vm.identity);
   return problem === undefined ? liveObstacle(state, vm, host) : `${host.name} lacks ${problem.lacks}`;
 }
 
-/** The fields of a VM's view that name the hosts which cannot repeat its machine. */
+/**
+ * Lists the hosts to which the VM cannot migrate live, as fields of its view: `liveObstacle` if that is every other
+ * host, `notLiveTo` if only some. Returns no fields if the VM itself cannot migrate live.
+ */
 export function liveTargets(state: ClusterState, vm: Vm): Pick<VmView, 'liveObstacle' | 'notLiveTo'> {
   if (liveObstacle(state, vm) !== undefined) return {};
   const others = [...state.hosts()].filter(({ id }) => id !== vm.assignment?.hostId);

@@ -1,4 +1,6 @@
-/** The view of each kind of object, for watches. A kind without a line here fails the type check. */
+/**
+ * Converts an object of any kind to its view, for watches. A kind that is missing from the table fails the type check.
+ */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ClusterObject } from '@n3x/core/model/object';
 import { jobView, scheduleView } from './backup-view.ts';

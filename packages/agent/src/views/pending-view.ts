@@ -1,3 +1,4 @@
+/** Builds the `pending` field of a VM's view: the requested changes that have not taken effect yet. */
 import type { VmView } from '@n3x/core/api/schemas';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { wantedSpec } from '@n3x/core/model/pending/pending';
@@ -5,7 +6,7 @@ import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import { lateVolumes, plugProblem } from '@n3x/core/model/volume/hot-plug';
 import { pendingProblem } from '@n3x/core/notes/pending';
 
-/** The names of the new volumes that its guest cannot get while it runs. */
+/** Returns the names of the new volumes that cannot be hot-plugged into the running guest. */
 function waitingVolumes(vm: Vm): string[] {
   const { spec, status, power } = vm;
   const late = lateVolumes(vm, status.bootedRunner);
@@ -14,7 +15,7 @@ function waitingVolumes(vm: Vm): string[] {
   return vmVolumes(vm).flatMap(({ uid, name }) => (late.includes(uid) && plugProblem(source, name) ? name : []));
 }
 
-/** All that a VM does not have yet. Undefined if nothing waits. */
+/** Returns the spec changes and volumes that the VM does not have yet. Undefined if there are none. */
 export function pendingView(state: ClusterState, vm: Vm): VmView['pending'] {
   const volumes = waitingVolumes(vm);
   if (vm.pending === undefined && volumes.length === 0) return undefined;

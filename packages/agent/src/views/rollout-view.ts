@@ -8,14 +8,14 @@ import { hostsOf, whyNeeded, whyOnlyVoter } from '@n3x/core/machine/rollout/guar
 import { nextTurn, whoBuilds, whyNotSwitch } from '@n3x/core/machine/rollout/turns';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isFinished, type Rollout } from '@n3x/core/model/rollout/rollout';
-import { isThrough, type RolloutHost } from '@n3x/core/model/rollout/rollout-host';
+import { isHostDone, type RolloutHost } from '@n3x/core/model/rollout/rollout-host';
 import { type Effort, searchesPerPass } from '@n3x/core/scheduler/effort';
 import { relocate } from '@n3x/core/scheduler/relocation';
 
-/** What keeps this host from going on, whatever the limits of the rollout. Empty when nothing does. */
-function obstacle(state: ClusterState, rollout: Rollout, one: RolloutHost): string {
-  // An updated host still has to stay well.
-  if (isThrough(one) && one.step !== 'updated') return '';
+/** Returns why this host cannot proceed, apart from the rollout's own limits. Empty if nothing blocks it. */
+function whyHostWaits(state: ClusterState, rollout: Rollout, one: RolloutHost): string {
+  // An updated host is still checked, because it must stay healthy.
+  if (isHostDone(one) && one.step !== 'updated') return '';
   const host = state.host(one.hostId);
   if (host === undefined) return `${one.host} is no longer a member of the cluster`;
   if (!host.reachable) return `${one.host} is unreachable`;
@@ -25,27 +25,28 @@ function obstacle(state: ClusterState, rollout: Rollout, one: RolloutHost): stri
   return whyNeeded(state, host, []) ?? whyOnlyVoter(state, host) ?? '';
 }
 
-/** In the order of their turns: the leader goes last. */
+/** Returns the hosts in the order in which they are updated: the leader comes last. */
 function inOrder(hosts: readonly RolloutHost[], leaderId: number): RolloutHost[] {
   return [...hosts.filter(({ hostId }) => hostId !== leaderId), ...hosts.filter(({ hostId }) => hostId === leaderId)];
 }
 
 /**
- * Whether the host is in its soak time. Only the leader knows that exactly, by its own clock. This goes by the time of
- * the update, so after a change of leaders it ends too early.
+ * Estimates from the time of the update whether the host is in its soak time. Only the leader knows that exactly, by
+ * its own clock. After a change of leaders, this estimate ends too early.
  */
 function isSoaking(state: ClusterState, { spec }: Rollout, one: RolloutHost, nowMs: number): boolean {
   if (one.step !== 'updated' || one.back === true) return false;
   return state.host(one.hostId)?.reachable === false || nowMs < one.sinceMs + spec.soakSeconds * 1000;
 }
 
-/** Why no further host begins while the rollout goes on. */
+/** Returns why an active rollout does not start on another host. Empty if it can. */
 function whyNoneBegins(state: ClusterState, rollout: Rollout, all: readonly RolloutHost[], nowMs: number): string {
   const soaking = new Set(all.filter((one) => isSoaking(state, rollout, one, nowMs)).map(({ hostId }) => hostId));
-  const draining = all.filter(({ step }) => step === 'draining').map((one) => obstacle(state, rollout, one));
+  const draining = all.filter(({ step }) => step === 'draining').map((one) => whyHostWaits(state, rollout, one));
   const held = draining.find((why) => why !== '');
   if (held !== undefined) return held;
-  // Only the leader knows when the pause ends. After it, a server begins immediately.
+  // Only the leader knows when the pause between servers ends. Assume that it still lasts, because a server begins
+  // immediately after it.
   const pauseMs = serverPauseMs(state, DEFAULT_LOOP_OPTIONS.directHosts);
   const next = nextTurn(state, rollout, 0, { lost: [], soaking, serverPauseMs: pauseMs });
   return 'why' in next ? next.why : '';
@@ -78,14 +79,17 @@ export function rolloutView(state: ClusterState, rollout: Rollout, nowMs: number
   return { ...shown, total: hosts.length, steps, waitsFor: whatItWaitsFor(state, rollout, all, nowMs) };
 }
 
-/** The view of a plan may cost as much as this many passes of the leader. */
+/** Limits the placement searches for the view of a planned rollout, to the budget of this many passes of the leader. */
 const PLAN_PASSES = 8;
 
 /** Whether the caller may know of a VM. */
 type Sees = (vm: string) => boolean;
 
-/** What the reboot of a host would mean for its running VMs, if its turn came now. */
-function guestsOf(
+/**
+ * Predicts which running VMs would migrate live and which would restart if the host rebooted now. Each placement search
+ * is deducted from `effort`.
+ */
+function rebootImpact(
   state: ClusterState,
   { spec }: Rollout,
   { hostId }: RolloutHost,
@@ -110,9 +114,9 @@ function hostView(state: ClusterState, parent: Rollout, one: RolloutHost, sees: 
   const reachable = state.host(one.hostId)?.reachable === true;
   const guests =
     parent.state === 'planned' && one.way === 'reboot' && effort.searches > 0
-      ? { guests: guestsOf(state, parent, one, sees, effort) }
+      ? { guests: rebootImpact(state, parent, one, sees, effort) }
       : {};
-  return { ...shown, ...guests, reachable, waitsFor: isFinished(parent) ? '' : obstacle(state, parent, one) };
+  return { ...shown, ...guests, reachable, waitsFor: isFinished(parent) ? '' : whyHostWaits(state, parent, one) };
 }
 
 /** A rollout with its hosts, in the order of their turns. */

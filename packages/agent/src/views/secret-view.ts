@@ -6,7 +6,10 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Secret } from '@n3x/core/model/secret/secret';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
 
-/** Names each field that goes out. Ciphertext and wraps never do. */
+/**
+ * Builds the view from an explicit list of fields, so that the ciphertext and the encrypted keys (`wraps`) never reach
+ * a client.
+ */
 export function secretView(state: ClusterState, secret: Secret, uses: SecretUses = secretUses(state)): SecretView {
   const { kind, name, version, createdAtMs, setAtMs, modifiedIndex, follow, hosts, exposedBy } = secret;
   return {
@@ -28,7 +31,10 @@ export function secretView(state: ClusterState, secret: Secret, uses: SecretUses
   };
 }
 
-/** The number of secrets that a removed host could read, as part of an answer. */
+/**
+ * Counts the secrets that a removed host could read. Returns a field for an API response, or no field if there are
+ * none.
+ */
 export function exposure(state: ClusterState, host: string): { exposedSecrets?: number } {
   const { length } = [...state.table('secret').all()].filter(({ exposedBy }) => exposedBy.includes(host));
   return length === 0 ? {} : { exposedSecrets: length };

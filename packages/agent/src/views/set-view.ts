@@ -26,7 +26,7 @@ export function setView(state: ClusterState, set: VmSet): SetView {
   const current = templateRevision(set, set.current) ?? set.revisions[0];
   if (current === undefined) throw new Error(`the set ${set.name} has no revision`);
   const { ready, updated, unavailable, places, excess } = progress;
-  const rests = isSettled(progress);
+  const settled = isSettled(progress);
   const failed = current.outcome === 'failed';
   return {
     ...shown,
@@ -41,14 +41,15 @@ export function setView(state: ClusterState, set: VmSet): SetView {
   };
 
   function stateOf(): SetView['state'] {
-    if (!rests) return 'working';
+    if (!settled) return 'working';
     if (set.power === 'stopped') return 'stopped';
     return current?.outcome === 'ready' ? 'settled' : 'working';
   }
 }
 
+/** Lists the DNS names and the ports on the virtual IP at which the set can be reached. */
 function reachedAt(state: ClusterState, name: string, template: VmSpec): string[] {
-  // On a bridge, a router gives the addresses and the names.
+  // Skip networks on a bridge, where a router assigns the addresses and names.
   const named = wantedAddresses(template).filter(({ network }) => {
     const link = state.table('network').get(network)?.spec.link;
     return link !== undefined && link.bridge === undefined && state.hostByName(name) === undefined;

@@ -95,7 +95,10 @@ export function replicasView(state: ClusterState, vm: Vm, nowMs: number): Replic
   };
 }
 
-/** Only a single VM can detach a disk of its spec. */
+/**
+ * Returns the volume that the former VM now has under the replaced volume's name. Undefined unless that VM has an
+ * inline spec and is not in a set, since only such a VM can detach a disk of its spec.
+ */
 function successorOf(state: ClusterState, { name, formerVm }: StoredVolume): ReplacedView['successor'] {
   const vm = state.vm(formerVm);
   if (vm?.spec.source.kind !== 'inline' || vm.memberOf !== undefined) return undefined;
@@ -129,7 +132,10 @@ export function replacedViews(state: ClusterState, fits: (volume: StoredVolume) 
   return kept.sort((a, b) => madeAt(a.uid) - madeAt(b.uid)).flatMap((volume) => replacedView(state, volume) ?? []);
 }
 
-/** The copies, replicas and replaced volumes of one VM. It reads all volumes without a VM, so lists do not use it. */
+/**
+ * Returns the copies, replicas and replaced volumes of one VM. This scans all volumes that have no VM, so it is too
+ * slow for lists.
+ */
 export function vmData(state: ClusterState, vm: Vm): Pick<VmView, keyof typeof vmDataFields> {
   const replicas = replicasView(state, vm, Date.now());
   const replaced = replacedViews(state, ({ formerVm }) => formerVm === vm.name);

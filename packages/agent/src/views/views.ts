@@ -29,7 +29,7 @@ import { poolAbilities, poolCapacity, poolFailure, poolHealth, poolNames } from 
 import { dataView } from './data-view.ts';
 import { pendingView } from './pending-view.ts';
 
-/** A VM that was changed while it was stopped shows the size of its next start. */
+/** Adjusts the status of a VM that was changed while it was stopped, so that it shows the size of the next start. */
 function withCountedSize(vm: Vm, status: Vm['status']): Vm['status'] {
   if (vm.revision?.isCold === undefined || status.evaluated === undefined) return status;
   return { ...status, evaluated: { ...status.evaluated, ...vmResources(vm) } };
@@ -39,7 +39,7 @@ function withCountedSize(vm: Vm, status: Vm['status']): Vm['status'] {
 export function vmView(state: ClusterState, vm: Vm): VmView {
   const host = vm.assignment === null ? undefined : state.host(vm.assignment.hostId);
   const status = withCountedSize(vm, effectiveStatus(vm, host));
-  // The considered options are in the explanation of its placement.
+  // Omit `decision`: the options that were considered appear in the explanation of the VM's placement.
   const {
     revisions: _revisions,
     decision: _decision,
@@ -102,7 +102,10 @@ export function vmBrief(state: ClusterState, vm: Vm): VmBrief {
   };
 }
 
-/** Only from the record of the VM, so that a watch tells of each change. */
+/**
+ * Summarises the VM's last backup. It reads only the VM's own record, so that a watch reports every change of the
+ * result.
+ */
 function lastBackup({ volumes, backups }: Vm): VmBrief['backup'] {
   if (backups === undefined) return volumes && { atMs: null };
   const atMs = backups.good[0]?.atMs ?? null;
@@ -131,7 +134,7 @@ export function hostView(state: ClusterState, host: Host, leaderId: number): Hos
   const load = state.load(host.id);
   return {
     ...host,
-    // A released n3xctl has no word for the trouble `load`.
+    // A released n3xctl does not know the trouble `load`, so report it as `link` with an extra flag.
     ...(host.trouble === 'load' && { trouble: 'link', overloaded: true }),
     leader: host.id === leaderId,
     capacity,
@@ -181,7 +184,7 @@ export function tokenView(state: ClusterState, token: Token, nowMs: number): Tok
   return { ...shown, usedBy: { ...usedBy, ...(hostName === undefined ? {} : { hostName }) }, state: 'used' };
 }
 
-/** A key without the hash of its secret. */
+/** An API key with its state, and without the hash of its secret. */
 export function keyView(state: ClusterState, key: Key, nowMs: number): KeyView {
   const isDisabled = state.table('user').get(key.user)?.disabled === true;
   const unused = key.expiresAtMs <= nowMs ? 'expired' : isDisabled ? 'disabled' : 'valid';
@@ -216,7 +219,7 @@ export function projectView(state: ClusterState, project: Project): ProjectView 
   return { ...project, used: { ...used }, standing: { ...standing }, detachedMib };
 }
 
-/** The cluster in the view of the answering host. */
+/** Returns the status of the cluster as the answering host sees it. */
 export function clusterStatus(
   state: ClusterState,
   cluster: Cluster,

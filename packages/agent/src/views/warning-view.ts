@@ -4,7 +4,7 @@ import type { CopiesView } from '@n3x/core/api/replica-schemas';
 import type { VmView } from '@n3x/core/api/schemas';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { copiesOf } from '@n3x/core/machine/warning/copies';
-import { channelProblem, degradedMirror, folded, warningsOf } from '@n3x/core/machine/warning/warnings';
+import { channelProblem, degradedMirror, foldWarnings, warningsOf } from '@n3x/core/machine/warning/warnings';
 import type { Channel } from '@n3x/core/model/channel/channel';
 import type { Vm } from '@n3x/core/model/vm/vm';
 import { COPY_KINDS } from '@n3x/core/model/volume/copies';
@@ -27,10 +27,10 @@ export function copiesFields(state: ClusterState, vm: Vm, nowMs: number): Pick<V
 
 /** The present warnings that `fits` accepts, with only the first few of each code. */
 export function warningViews(state: ClusterState, fits: (warning: Warning) => boolean): Warning[] {
-  return folded(state, warningsOf(state, Date.now()).filter(fits));
+  return foldWarnings(state, warningsOf(state, Date.now()).filter(fits));
 }
 
-/** A channel without its notices. */
+/** A channel with the numbers of its open and queued notices, instead of the notices themselves. */
 export function channelView(channel: Channel): ChannelView {
   const { open, queue, sending: _, ...shown } = channel;
   return { ...shown, open: open.length, waiting: queue.length, problem: channelProblem(channel) ?? null };

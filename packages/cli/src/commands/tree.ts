@@ -45,7 +45,10 @@ const NOUNS = {
   'n3xctl itself:': [addContexts, addLogin, addManual, addGeneral],
 };
 
-/** The nouns that scripts use most. A line that begins with one needs no other, and so starts sooner. */
+/**
+ * The nouns that scripts use most. If a command line begins with one of them, only that noun is added, which shortens
+ * start-up.
+ */
 const FREQUENT = new Map([
   ['vm', addVms],
   ['host', addHosts],
@@ -54,7 +57,10 @@ const FREQUENT = new Map([
   ['lock', addLocks],
 ]);
 
-/** Adds every command to the program, in the order of help. With the first word of a line, it may add only that noun. */
+/**
+ * Adds the commands to the program, in the order of the help. `first` is the first word of the command line. If it is a
+ * frequent noun, only that noun is added.
+ */
 export function addCommands(program: Command, terminal: Terminal, first = ''): void {
   const only = FREQUENT.get(first);
   for (const [heading, nouns] of Object.entries(NOUNS)) {

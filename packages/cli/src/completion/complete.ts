@@ -1,4 +1,4 @@
-/** Answers the completion scripts: prints what may stand at the cursor, one word a line. */
+/** Answers the shells' completion scripts: prints the candidates for the word at the cursor, one per line. */
 
 import { N3xError } from '@n3x/core/base/errors';
 import type { Command } from 'commander';
@@ -10,7 +10,7 @@ import { DEFAULT_PROJECT, nameInProject } from '../sdk/requests/project-name.ts'
 import type { Terminal } from '../terminal/terminal.ts';
 import { type Expected, expectedAt, type Named } from './expected.ts';
 
-/** How long the names of objects may take, once a key was pressed. */
+/** Time limit for looking up the names of objects. It is short because the user is waiting at the prompt. */
 const LOOKUP_TIMEOUT = '2s';
 
 /** Names that can be written without the selected project. */
@@ -67,7 +67,7 @@ async function namesOf(context: Context, kind: Named): Promise<string[]> {
       return names(await client.call('listImages', read));
     case 'guest-path':
       return names(await client.call('listVms', read)).map((name) => `${name}:`);
-    // A repository is too slow for a key press, so these are the backups that the cluster remembers.
+    // Listing a repository is too slow for completion, so offer only the backups that the cluster knows about.
     case 'backup': {
       const [vms, jobs] = await Promise.all([client.call('listVms', read), client.call('listBackupJobs', read)]);
       const saved = vms.items.filter(({ backups }) => (backups?.good.length ?? 0) > 0);
@@ -116,7 +116,10 @@ function spellings(project: string, name: string): string[] {
   return [name.includes('.') || project === DEFAULT_PROJECT ? name : `${DEFAULT_PROJECT}.${name}`];
 }
 
-/** The same with the cluster that is named on the command line. Empty when there are no names to be had. */
+/**
+ * Looks up the names of `kind` in the cluster and project that the command line selects. Returns nothing if the lookup
+ * fails.
+ */
 async function lookup(terminal: Terminal, { globals }: Expected, kind: Named): Promise<string[]> {
   const { '--socket': socket, '--context': named, '--project': project } = globals;
   const options = { output: 'table', color: false, quiet: true, stale: true, timeout: LOOKUP_TIMEOUT } as const;
@@ -142,7 +145,7 @@ export async function complete(program: Command, terminal: Terminal, words: read
   if (source === 'guest-path') terminal.stdout.write(':file\n');
   const names = source === undefined ? [] : await lookup(terminal, expected, source);
   const typed = words.at(-1) ?? '';
-  // bash has the = as a word, and then nothing of the value is typed yet.
+  // bash passes `=` as a separate word. If it comes last, the value is still empty.
   const start = typed === '=' ? '' : typed;
   const lines = [...candidates, ...names.map((word) => ({ word, description: '' }))]
     .map(({ word, description }) => ({ word: `${prefix}${word}`, description }))

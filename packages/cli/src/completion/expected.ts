@@ -1,4 +1,4 @@
-/** Finds out what may stand at the cursor of a command line: pure, from the command tree. */
+/** Works out from the command tree what can be completed at the cursor of a command line. It does no I/O. */
 
 import type { Argument, Command, Option } from 'commander';
 import { KEYS as CLUSTER_KEYS } from '../sdk/requests/cluster-settings.ts';
@@ -41,24 +41,24 @@ export type Named =
   | 'context'
   | 'token';
 
-/** One word that may stand there. */
+/** One possible completion. */
 export interface Candidate {
   readonly word: string;
   readonly description: string;
 }
 
-/** All that may stand there. */
+/** All possible completions at the cursor. */
 export interface Expected {
   readonly candidates: readonly Candidate[];
-  /** Names of existing objects, or paths. */
+  /** The kind of object names, or of paths, to offer as well. */
   readonly source?: Named | 'file' | 'directory';
-  /** What every word begins with: the flag of `--flag=value`. */
+  /** The prefix of every completion, such as `--flag=` in `--flag=value`. */
   readonly prefix: string;
   /** Values of global flags on the command line, by their long name. Names are looked up with the same ones. */
   readonly globals: Readonly<Record<string, string>>;
 }
 
-/** What a value is, by the name that help gives it. */
+/** Maps the placeholder of a value in the help, such as `<vm>`, to the source of its completions. */
 const SOURCES: Readonly<Record<string, Expected['source']>> = {
   vm: 'vm',
   set: 'set',
@@ -99,7 +99,7 @@ const SOURCES: Readonly<Record<string, Expected['source']>> = {
   ref: 'directory',
 };
 
-/** Flags whose value only looks like an object that exists. */
+/** Flags that get no name completion, because their value does not name an existing object. */
 const OWN_NAMES: ReadonlySet<string> = new Set(['--volume', '--mount']);
 
 function findOption(command: Command, name: string): Option | undefined {
@@ -114,7 +114,7 @@ function plain(words: readonly string[] | undefined): Candidate[] {
   return (words ?? []).map((word) => ({ word, description: '' }));
 }
 
-/** The words for an argument that need no cluster. */
+/** Returns the completions for an argument that are known without asking the cluster. */
 function wordsFor(command: Command, argument: Argument | undefined): readonly string[] | undefined {
   if (argument?.name() === 'page') return PAGES;
   if (argument?.name() === 'profile' && command.name() === 'shape') return ['default'];
@@ -147,10 +147,10 @@ function flagsOf(command: Command): Candidate[] {
   return found;
 }
 
-/** What the words before the cursor have settled. */
-interface Place {
+/** The parser's state after the words before the cursor. */
+interface ParseState {
   readonly command: Command;
-  /** How many arguments it has. */
+  /** The number of positional arguments so far. */
   readonly position: number;
   /** The flag that waits for its value. */
   readonly pending: Option | undefined;
@@ -159,7 +159,7 @@ interface Place {
   readonly globals: Readonly<Record<string, string>>;
 }
 
-function placeAfter(program: Command, words: readonly string[]): Place {
+function parseWords(program: Command, words: readonly string[]): ParseState {
   const globals: Record<string, string> = {};
   let command = program;
   let position = 0;
@@ -188,7 +188,10 @@ function placeAfter(program: Command, words: readonly string[]): Place {
   return { command, position, pending, isLiteral, globals };
 }
 
-/** bash makes a word of each `=` and `:`, as in `--flag=value` or `80:80`. One at the end is dropped. */
+/**
+ * Rejoins the words that bash has split at `=` and `:`, as in `--flag=value` or `80:80`. A separator at the end is
+ * dropped.
+ */
 function rejoined(words: readonly string[]): string[] {
   const text = words
     .join('\0')
@@ -197,11 +200,11 @@ function rejoined(words: readonly string[]): string[] {
   return words.length === 0 ? [] : text.split('\0');
 }
 
-/** What may stand in place of the last of `words`, which are those after the name of the program. */
+/** Returns the completions for the last of `words`. `words` are the words after the program's name. */
 export function expectedAt(program: Command, words: readonly string[]): Expected {
   const before = rejoined(words.slice(0, -1));
   const current = words.at(-1) ?? '';
-  const { command, position, pending, isLiteral, globals } = placeAfter(program, before);
+  const { command, position, pending, isLiteral, globals } = parseWords(program, before);
   if (pending !== undefined) return { ...valuesOf(pending), prefix: '', globals };
   if (!isLiteral && current.startsWith('-')) {
     const [flag = '', value] = current.split(/=(.*)/s);

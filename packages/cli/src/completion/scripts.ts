@@ -1,6 +1,7 @@
 /**
- * Completion scripts for shells. They only ask n3xctl what may stand at the cursor, so that all shells know the same and
- * a new flag needs no new script. Each answer is one line: a word and, after a tab, its description; or `:file` or `:directory`.
+ * Completion scripts for shells. They only ask n3xctl for the completions at the cursor, so that all shells behave
+ * alike and a new flag needs no new script. Each line of n3xctl's answer is a word, a tab and a description, or else
+ * `:file` or `:directory`.
  */
 
 import type { SHELLS } from '../sdk/requests/choices.ts';

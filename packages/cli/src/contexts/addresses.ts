@@ -1,4 +1,4 @@
-/** Turns a context into a dialer. */
+/** Turns a context into a dialer, which opens connections to its cluster through ssh or TLS. */
 
 import type { Dialer } from '../sdk/client/dialer.ts';
 import { SshDialer } from '../sdk/client/ssh-dialer.ts';
@@ -8,7 +8,10 @@ import { UsageError } from '../sdk/errors/usage-error.ts';
 import { isSshUrl, readCaFile } from '../sdk/requests/remote.ts';
 import type { Remote } from './schema.ts';
 
-/** Every URL once: the user's own, the last good one, the best one of each host, and then the rest. */
+/**
+ * Lists the context's URLs without duplicates, in order of preference: the URL that the user configured, the last one
+ * that worked, each host's first URL, and then the rest.
+ */
 export function addressesOf({ url: own, pins, endpoints, lastUrl }: Remote): Address[] {
   const announced = endpoints
     .flatMap(({ urls, ...host }) => urls.map((url, rank) => ({ ...host, url, rank: url === lastUrl ? -1 : rank })))

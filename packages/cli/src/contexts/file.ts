@@ -1,3 +1,4 @@
+/** Reads contexts.json, the file in which n3xctl keeps its contexts. */
 import { isAbsolute, join } from 'node:path';
 import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
@@ -18,7 +19,7 @@ export function contextsPath({ XDG_CONFIG_HOME: config = '', HOME: home = '' }: 
   return home === '' ? undefined : join(home, '.config/n3x/contexts.json');
 }
 
-/** The content, which is empty without a file. Throws `UsageError`. */
+/** Reads and validates the file. A missing file counts as empty. Throws `UsageError`. */
 export function readContexts(env: Terminal['env']): ContextFile {
   const path = contextsPath(env);
   if (path === undefined) return EMPTY;

@@ -1,7 +1,13 @@
 /**
- * Invitations as text: `n3xl1.` and the base64url form of the secret (32 bytes), the start of the cluster's id (4), the
- * user, the hosts, and a CRC-32 of all that (4). A host is its pin, the number of its URLs (1), and the URLs. The user,
- * pins and URLs each begin with their length (1). An empty URL is followed by an IPv4 address and a port (6).
+ * Encodes and parses invitations. An invitation is `n3xl1.` followed by these fields in base64url, with sizes in bytes:
+ * - the secret (32)
+ * - the start of the cluster's id (4)
+ * - the user
+ * - for each host: its pin, the number of its URLs (1), and the URLs
+ * - a CRC-32 of all that (4)
+ *
+ * The user, each pin and each URL begin with their length (1). A URL of length 0 is followed by an IPv4 address and a
+ * port (6).
  */
 import { KEY_SECRET_BYTES } from '@n3x/core/api/key-text';
 import { crc32 } from '@n3x/core/base/crc32';
@@ -15,17 +21,17 @@ const SCHEME = 'https://';
 const CLUSTER_BYTES = 4;
 const CHECKSUM_BYTES = 4;
 const FIELD_BYTES_MAX = 255;
-/** Maximum number of URLs of the first, second and third host. The login tells the client all others. */
+/** Maximum number of URLs of the first, second and third host. The client learns all others when it logs in. */
 const URLS_MAX = [4, 2, 2];
 
 /** The content of an invitation. */
 export interface Invitation {
   /** In hex. */
   readonly secret: string;
-  /** The cluster's id. The text keeps only its start. */
+  /** The cluster's id. The encoded invitation keeps only its start. */
   readonly cluster: string;
   readonly user: string;
-  /** The text keeps the first pin of a host, and not its name. */
+  /** The encoded invitation keeps only the first pin of each host, and omits the host's name. */
   readonly endpoints: readonly KnownHost[];
 }
 
@@ -56,7 +62,8 @@ export function encodeInvitation({ secret, cluster, user, endpoints }: Invitatio
 
 const UNREADABLE = 'this n3xctl cannot read the invitation: install the version that the cluster runs';
 
-function whatElse(text: string): string {
+/** Returns the error message for a text without the prefix of an invitation, saying what the text seems to be. */
+function notInvitationMessage(text: string): string {
   if (/^n3xl\d+\./.test(text)) return UNREADABLE;
   if (text.includes('#login='))
     return 'this link is for a browser: n3xctl needs an invitation from "n3xctl user invite"';
@@ -71,7 +78,7 @@ function whatElse(text: string): string {
 /** Reads an invitation. It ignores white space, because mails wrap long lines. Throws `UsageError`. */
 export function parseInvitation(pasted: string): Invitation {
   const text = pasted.replaceAll(/\s/g, '');
-  if (!text.startsWith(PREFIX)) throw new UsageError(whatElse(text));
+  if (!text.startsWith(PREFIX)) throw new UsageError(notInvitationMessage(text));
   const bytes = Buffer.from(fromBase64url(text.slice(PREFIX.length)) ?? []);
   const body = bytes.subarray(0, -CHECKSUM_BYTES);
   if (body.length === 0 || crc32(body) !== bytes.readUInt32BE(body.length)) {

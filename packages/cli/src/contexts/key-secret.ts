@@ -1,9 +1,9 @@
-/** Secrets of keys. The client creates them, and the cluster stores only their hashes. */
+/** Generates the secrets of API keys. The client creates them, and the cluster stores only their hashes. */
 import { createHash, randomBytes } from 'node:crypto';
 import { KEY_SECRET_BYTES, keyText } from '@n3x/core/api/key-text';
 import { keyIdOf } from '@n3x/core/model/user/user';
 
-/** A secret in hex, and all that follows from it. */
+/** A secret in hex, and the values derived from it. */
 export interface KeySecret {
   readonly secret: string;
   readonly secretHash: string;

@@ -1,4 +1,7 @@
-/** Keeps the hosts and pins of a context up to date. */
+/**
+ * Keeps the hosts and pins of a context up to date. A pin is the hash of a host's TLS public key, by which n3xctl
+ * authenticates the host.
+ */
 import type { Whoami } from '@n3x/core/api/user-schemas';
 import { N3xError } from '@n3x/core/base/errors';
 import type { ApiClient } from '../sdk/client/api-client.ts';
@@ -13,19 +16,20 @@ import { changeContexts, withContext } from './store.ts';
 /** Time in ms between two refreshes while the same host answers. */
 const REFRESH_MS = 300_000;
 /** Time in ms by which a refresh may delay the end of a command. */
-const ASK_MS = 3_000;
+const TIMEOUT_MS = 3_000;
 
 /** All pins of these hosts. */
 export function pinsOf(hosts: readonly KnownHost[]): string[] {
   return hosts.flatMap(({ pins }) => pins);
 }
 
-/** The context with the hosts that the cluster has now. */
+/** Returns the context updated with the cluster's current hosts and pins. */
 export function refreshed(saved: SavedContext, cluster: Whoami['cluster'], lastUrl: string | undefined): SavedContext {
   const named = { ...saved, cluster: { id: cluster.id, name: cluster.name }, lastUrl, refreshedAtMs: Date.now() };
   const endpoints = cluster.endpoints.map(({ host, urls, pins }) => ({ host, urls: urls.filter(isHttpsUrl), pins }));
   if (isSshUrl(saved.url ?? '') || endpoints.length === 0) return named;
-  // The user's URL leads to a host if it has the pin of one. Any other pin belongs to a proxy, and stays.
+  // If the user's URL has the pin of a host, it leads to the hosts, so it gets all their current pins. Any other pin
+  // belongs to a proxy, and is kept.
   const ofHosts = new Set(pinsOf([...saved.endpoints, ...endpoints]));
   const foreign = saved.pins.filter((pin) => !ofHosts.has(pin));
   const pins = foreign.length === saved.pins.length ? foreign : [...foreign, ...pinsOf(endpoints)];
@@ -36,18 +40,21 @@ export function refreshed(saved: SavedContext, cluster: Whoami['cluster'], lastU
 export function withoutHost(saved: SavedContext, name: string): SavedContext {
   const gone = pinsOf(saved.endpoints.filter(({ host }) => host === name));
   const pins = saved.pins.filter((pin) => !gone.includes(pin));
-  // Without its last pin, the user's URL would be checked against the system's CAs.
+  // Drop the user's URL with its last pin. Otherwise it would be checked against the system's CAs.
   const url = pins.length === 0 && saved.pins.length > 0 ? undefined : saved.url;
   return { ...saved, url, pins, endpoints: saved.endpoints.filter(({ host }) => host !== name) };
 }
 
-/** The project of a caller whose grants are all in one. */
+/** Returns the caller's project if all of the caller's grants are in that one project. */
 export function onlyProject({ grants }: Whoami): string | undefined {
   const [first, ...others] = new Set(grants.map(({ project }) => project));
   return others.length === 0 ? first : undefined;
 }
 
-/** Refreshes a context after a command: if that is due, if another host or key has answered, or if `always` is set. */
+/**
+ * Refreshes a context after a command, if the last refresh is old, a different host or TLS key has answered, or
+ * `always` is set.
+ */
 export async function refreshContext(
   env: Terminal['env'],
   saved: SavedContext,
@@ -57,7 +64,7 @@ export async function refreshContext(
   const isRecent = saved.cluster !== undefined && Math.abs(Date.now() - saved.refreshedAtMs) < REFRESH_MS;
   if (!always && isRecent && !client.sawNewKey && client.answeredBy === saved.lastUrl) return;
   try {
-    const { cluster } = await client.call('whoami', { deadline: new Deadline(ASK_MS) });
+    const { cluster } = await client.call('whoami', { deadline: new Deadline(TIMEOUT_MS) });
     await changeContexts(env, (file) => {
       // Another n3xctl may have replaced or removed it since.
       const now = file.contexts.find(
@@ -66,7 +73,8 @@ export async function refreshContext(
       return now === undefined ? file : withContext(file, refreshed(now, cluster, client.answeredBy));
     });
   } catch (error) {
-    // The command has its result, and a read-only file is legitimate. The next command tries again.
+    // Ignore the failure: the command already has its result, and the file may be read-only on purpose. The next
+    // command tries again.
     if (!(error instanceof N3xError || error instanceof ConnectionError || error instanceof UsageError)) throw error;
   }
 }

@@ -1,4 +1,7 @@
-/** The content of `contexts.json`. Every command on a laptop reads it, and loading zod would double the time of a short one. */
+/**
+ * Defines and validates the content of `contexts.json`. The checks are written by hand: every command on a laptop reads
+ * the file, and loading zod would double the run time of a short command.
+ */
 import { parseKey } from '@n3x/core/api/key-text';
 import { isRecord } from '../sdk/client/answers.ts';
 import { isProjectName } from '../sdk/requests/project-name.ts';
@@ -13,7 +16,7 @@ export interface KnownHost {
 
 /** How to reach a cluster, and as whom. */
 export interface Remote {
-  /** The user's own URL. It comes first, and no refresh removes it. */
+  /** The URL that the user configured. It is tried first, and a refresh never removes it. */
   readonly url?: string | undefined;
   /** The pins for `url`. */
   readonly pins: readonly string[];
@@ -42,19 +45,19 @@ export interface ContextFile {
   readonly version: 1;
   readonly current?: string | undefined;
   readonly contexts: readonly SavedContext[];
-  /** Keys of logins that have no answer yet. */
+  /** The API keys of logins that the cluster has not answered yet. */
   readonly pending: readonly { readonly invitation: string; readonly key: string }[];
 }
 
-/** Gives the path of the first wrong value. */
+/** Validates a value. Returns the path of the first invalid part, or undefined if all is valid. */
 type Check = (value: unknown, path: string) => string | undefined;
 
-function where(holds: (value: unknown) => boolean): Check {
+function satisfying(holds: (value: unknown) => boolean): Check {
   return (value, path) => (holds(value) ? undefined : path);
 }
 
-function text(holds: (text: string) => boolean = () => true): Check {
-  return where((value) => typeof value === 'string' && holds(value));
+function stringCheck(holds: (text: string) => boolean = () => true): Check {
+  return satisfying((value) => typeof value === 'string' && holds(value));
 }
 
 function optional(check: Check): Check {
@@ -77,31 +80,34 @@ export function isContextName(name: string): boolean {
   return /^[A-Za-z0-9][\w.@-]{0,79}$/.test(name);
 }
 
-const key = text((one) => parseKey(one) !== undefined);
-const pins = list(text(isPin));
+const key = stringCheck((one) => parseKey(one) !== undefined);
+const pins = list(stringCheck(isPin));
 const schema = object<ContextFile>({
-  version: where((value) => value === 1),
-  current: optional(text()),
+  version: satisfying((value) => value === 1),
+  current: optional(stringCheck()),
   contexts: list(
     object<SavedContext>({
-      name: text(isContextName),
-      url: optional(text((url) => isHttpsUrl(url) || isSshUrl(url))),
+      name: stringCheck(isContextName),
+      url: optional(stringCheck((url) => isHttpsUrl(url) || isSshUrl(url))),
       pins,
-      caFile: optional(text()),
-      endpoints: list(object<KnownHost>({ host: text(), urls: list(text(isHttpsUrl)), pins })),
-      lastUrl: optional(text()),
+      caFile: optional(stringCheck()),
+      endpoints: list(object<KnownHost>({ host: stringCheck(), urls: list(stringCheck(isHttpsUrl)), pins })),
+      lastUrl: optional(stringCheck()),
       key: optional(key),
-      cluster: optional(object({ id: text(), name: text() })),
-      principal: optional(text()),
-      project: optional(text(isProjectName)),
-      invitation: optional(text()),
-      refreshedAtMs: where(Number.isFinite),
+      cluster: optional(object({ id: stringCheck(), name: stringCheck() })),
+      principal: optional(stringCheck()),
+      project: optional(stringCheck(isProjectName)),
+      invitation: optional(stringCheck()),
+      refreshedAtMs: satisfying(Number.isFinite),
     }),
   ),
-  pending: list(object({ invitation: text(), key })),
+  pending: list(object({ invitation: stringCheck(), key })),
 });
 
-/** Throws the result of `refuse` unless the value fits. Unknown fields stay, because a newer n3xctl may need them. */
+/**
+ * Throws the error from `refuse` unless the value is a valid file. Unknown fields are kept, because a newer n3xctl may
+ * need them.
+ */
 export function checkFile(value: unknown, refuse: (problem: string) => Error): asserts value is ContextFile {
   if (!isRecord(value)) throw refuse('it is not a JSON object');
   const path = schema(value, '');

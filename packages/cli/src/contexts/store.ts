@@ -1,4 +1,4 @@
-/** Changes `contexts.json`: one writer at a time, completely or not at all, and readable only by its owner. */
+/** Writes `contexts.json` atomically, under a lock file, and readable only by its owner. */
 import { randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, realpathSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -10,7 +10,10 @@ import type { Terminal } from '../terminal/terminal.ts';
 import { contextsPath, readContexts } from './file.ts';
 import { type ContextFile, checkFile, isContextName, type SavedContext } from './schema.ts';
 
-/** Age in ms from which a lock belongs to a killed process. A writer holds it only for one read and one write. */
+/**
+ * Age, in ms, after which a lock file counts as left behind by a killed process. A writer holds it only for one read
+ * and one write.
+ */
 const STALE_MS = 10_000;
 const RETRY_MS = 20;
 
@@ -38,7 +41,7 @@ export async function changeContexts(
   const refuse = (why: string) => new N3xError(ERROR_CODES.storage, `cannot write ${named}: ${why}`);
   try {
     mkdirSync(dirname(named), { recursive: true, mode: 0o700 });
-    // A link stays a link.
+    // Write to the target of a symbolic link, so that the rename does not replace the link.
     const path = existsSync(named) ? realpathSync(named) : named;
     const lock = `${path}.lock`;
     const next = `${path}.${randomUUID()}`;
@@ -58,13 +61,16 @@ export async function changeContexts(
   }
 }
 
-/** The file with this context, in place of one with the same name. */
+/** Returns the file with this context added, replacing any context of the same name. */
 export function withContext(file: ContextFile, saved: SavedContext): ContextFile {
   const others = file.contexts.filter(({ name }) => name !== saved.name);
   return { ...file, contexts: [...others, saved].sort((a, b) => (a.name < b.name ? -1 : 1)) };
 }
 
-/** The file without a context. No other one becomes current, because the next command would go to another cluster. */
+/**
+ * Returns the file without the named context. If it was current, no other context becomes current, because the next
+ * command would then go to a different cluster.
+ */
 export function withoutContext(file: ContextFile, name: string): ContextFile {
   const current = file.current === name ? undefined : file.current;
   return { ...file, current, contexts: file.contexts.filter((one) => one.name !== name) };

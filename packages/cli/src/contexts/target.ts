@@ -1,4 +1,7 @@
-/** Chooses the cluster of a command: options, then variables, then a local socket, then the current context. */
+/**
+ * Chooses the cluster that a command talks to. In order of precedence: flags, environment variables, a local socket,
+ * and the current context.
+ */
 import { resolve } from 'node:path';
 import { discoverSockets, SYSTEM_SOCKET } from '../sdk/client/discovery.ts';
 import { ConnectionError } from '../sdk/errors/connection-error.ts';
@@ -14,11 +17,11 @@ export type Target =
       readonly type: 'local';
       readonly sockets: readonly string[];
       readonly key: string | undefined;
-      /** The current context, if the user may expect it in place of the sockets. */
+      /** The name of the current context, if a discovered socket took precedence over it. The user is told so. */
       readonly shadowed?: string | undefined;
     }
   | { readonly type: 'remote'; readonly remote: Remote; readonly saved?: SavedContext }
-  /** Only commands that need n3xd fail. */
+  /** No cluster was found. The error is thrown only by commands that need n3xd. */
   | { readonly type: 'none'; readonly error: ConnectionError };
 
 type Surroundings = Pick<Terminal, 'env' | 'cwd'>;
@@ -37,7 +40,7 @@ export function caFileOf({ env, cwd }: Surroundings): string | undefined {
   return env.N3X_CA_FILE ? resolve(cwd, env.N3X_CA_FILE) : undefined;
 }
 
-function ofVariables(surroundings: Surroundings, urls: string): Target {
+function targetFromEnv(surroundings: Surroundings, urls: string): Target {
   const { N3X_PIN: pin } = surroundings.env;
   const [url = '', ...others] = urls.split(',').map((one) => parseUrl('N3X_URL', one));
   if (others.length > 0 && [url, ...others].some(isSshUrl)) throw new UsageError('N3X_URL: ssh:// must stand alone');
@@ -52,8 +55,9 @@ function ofVariables(surroundings: Surroundings, urls: string): Target {
   return { type: 'remote', remote: { url, pins, caFile, key, endpoints } };
 }
 
-function ofContext(surroundings: Surroundings, saved: SavedContext): Target {
-  // The other variables belong to that URL, and its key must not go to another cluster.
+function targetFromContext(surroundings: Surroundings, saved: SavedContext): Target {
+  // With N3X_URL set, the other variables belong to that URL. Ignore them, so that its key is not sent to a different
+  // cluster.
   if (surroundings.env.N3X_URL) return { type: 'remote', remote: saved, saved };
   if (surroundings.env.N3X_PIN) throw new UsageError('N3X_PIN needs N3X_URL: a context has its own pins');
   const remote = { ...saved, key: keyOf(surroundings) ?? saved.key, caFile: caFileOf(surroundings) ?? saved.caFile };
@@ -70,20 +74,23 @@ function currentName({ env }: Surroundings): string | undefined {
   }
 }
 
-/** Throws `UsageError` for wrong or contradicting input, and `N3X_NOT_FOUND` for an unknown context. */
+/**
+ * Chooses the target. Throws `UsageError` for invalid or contradictory input, and `N3X_NOT_FOUND` for an unknown
+ * context.
+ */
 export function chooseTarget(
   surroundings: Surroundings,
   { socket, context }: { readonly socket?: string; readonly context?: string },
   places = LOCAL_PLACES,
 ): Target {
   const { env, cwd } = surroundings;
-  const named = (name: string) => ofContext(surroundings, findContext(readContexts(env), name));
+  const named = (name: string) => targetFromContext(surroundings, findContext(readContexts(env), name));
   if (socket !== undefined && context !== undefined) throw new UsageError('use either --socket or --context');
   if (context !== undefined) return named(context);
   if (socket === undefined) {
     const set = TARGET_VARIABLES.filter((name) => env[name]);
     if (set.length > 1) throw new UsageError(`${set.join(' and ')} each name a cluster: set only one`);
-    if (env.N3X_URL) return ofVariables(surroundings, env.N3X_URL);
+    if (env.N3X_URL) return targetFromEnv(surroundings, env.N3X_URL);
     if (env.N3X_CONTEXT) return named(env.N3X_CONTEXT);
   }
   try {

@@ -1,13 +1,13 @@
-/** Asks before something that cannot be taken back. */
+/** Asks the user to confirm an irreversible action. */
 import { createInterface } from 'node:readline/promises';
 import { Interrupted } from '../output/error-report.ts';
 import { UsageError } from '../sdk/errors/usage-error.ts';
 import type { Context } from './context.ts';
 
 /**
- * Resolves when the user agrees: immediately with `yes`, else after the user typed `name` at a terminal.
- * Throws `UsageError` when not, or when nobody can be asked; then nothing was changed.
- * Time limits that are made afterwards count from the answer.
+ * Resolves when the user agrees: immediately if `yes` is set, or else after the user has typed `name` at a terminal.
+ * Throws `UsageError` if the user declines or there is no terminal. Deadlines that are created afterwards count from
+ * the answer.
  */
 export async function agree(context: Context, warning: string, name: string, yes: boolean): Promise<void> {
   if (yes) return;
@@ -17,7 +17,8 @@ export async function agree(context: Context, warning: string, name: string, yes
   }
   stderr.write(`${warning}\n`);
   const asking = createInterface({ input: stdin, output: stderr });
-  // Ctrl-D ends the question without an answer, which is a no. While it asks, Ctrl-C sends no signal.
+  // Ctrl-D closes the prompt without an answer, which counts as no. During the prompt, Ctrl-C raises a readline event
+  // instead of a signal.
   let isInterrupted = false;
   asking.once('SIGINT', () => {
     isInterrupted = true;
@@ -25,10 +26,10 @@ export async function agree(context: Context, warning: string, name: string, yes
   });
   const gone = new Promise<undefined>((resolve) => asking.once('close', () => resolve(undefined)));
   const answer = asking.question(`Type ${name} to continue: `, { signal: interrupted }).catch(() => undefined);
-  const said = await Promise.race([answer, gone]);
+  const typed = await Promise.race([answer, gone]);
   asking.close();
-  if (said === undefined) stderr.write('\n');
+  if (typed === undefined) stderr.write('\n');
   if (isInterrupted) throw new Interrupted('nothing was changed', `run it again, and type ${name}`);
-  if (said?.trim() !== name) throw new UsageError(`nothing was changed: you did not type ${name}`);
+  if (typed?.trim() !== name) throw new UsageError(`nothing was changed: you did not type ${name}`);
   context.restartClock();
 }

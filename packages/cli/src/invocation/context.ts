@@ -1,4 +1,7 @@
-/** What every command works with: the client, the deadlines, the output. */
+/**
+ * Defines `Context`, which gives every command its API client, deadlines and output. It is not the glossary's context,
+ * a stored cluster: that is `SavedContext`.
+ */
 import type { RouteResult } from '@n3x/core/api/routes';
 import { messagesOf, type WithNotes } from '@n3x/core/model/note';
 import { dialerOf } from '../contexts/addresses.ts';
@@ -19,9 +22,9 @@ import { type Paint, painter, type Terminal } from '../terminal/terminal.ts';
 
 /** Time, in ms, a request may take without `--timeout`. */
 export const REQUEST_TIMEOUT_MS = 15_000;
-/** Time, in ms, that `--wait` waits without `--timeout`: enough for a first build, or a whole system's restart. */
+/** Default timeout of `--wait`, in ms. It is enough for a first build, or for the restart of a whole system. */
 export const WAIT_TIMEOUT_MS = 900_000;
-/** Time, in ms, before the expiry of a key from which commands warn. */
+/** Commands warn when the API key expires within this time, in ms. */
 const EXPIRY_WARNING_MS = 14 * 86_400_000;
 
 /** Forms of output. */
@@ -61,7 +64,7 @@ export class Context {
   readonly timeoutMs: number | undefined;
   readonly #namedProject: string | undefined;
   readonly #clients: ApiClient[] = [];
-  readonly #said = new Set<string>();
+  readonly #shownNotes = new Set<string>();
   #client: ApiClient | undefined;
   #lastTrace: string | undefined;
   #chosen: Target | undefined;
@@ -127,7 +130,7 @@ export class Context {
     return this.client.call(operation, { deadline: this.requestDeadline(), ...options });
   }
 
-  /** A client for any remote cluster. It ends with the command. */
+  /** Creates a client for any remote cluster. It is closed when the command ends. */
   clientFor(remote: Remote): ApiClient {
     return this.#open(
       dialerOf(remote, { env: this.terminal.env, mayAsk: this.options.unattended !== true }),
@@ -152,7 +155,7 @@ export class Context {
     this.#lastTrace = id;
   }
 
-  /** Says which cluster the command goes to, if that is a remote one. */
+  /** Prints a note that names the command's cluster, if it is remote. */
   nameCluster(): void {
     const target = this.#target;
     if (target.type !== 'remote') return;
@@ -175,7 +178,7 @@ export class Context {
     await refreshContext(this.terminal.env, this.saved, this.#client, always);
   }
 
-  /** Ends all clients, and explains if `--trace` has shown nothing. */
+  /** Closes all clients. Prints a note if `--trace` was given but n3xd recorded no trace. */
   close(): void {
     if (this.options.trace && this.#lastTrace === undefined && this.#client?.answeredBy !== undefined) {
       this.note('note: n3xd recorded no trace: see the endpoint and the sampling in [trace] of its configuration');
@@ -193,7 +196,7 @@ export class Context {
     return new Deadline(this.timeoutMs, this.#restartedAtMs ?? this.terminal.startedAtMs);
   }
 
-  /** Lets `--timeout` count from now, because the user has just answered a question. */
+  /** Restarts the time of `--timeout`, for example after the user has answered a prompt. */
   restartClock(): void {
     this.#restartedAtMs = performance.now();
   }
@@ -243,12 +246,15 @@ export class Context {
     this.warn((this.quiet ? messagesOf(answer, 'warning') : (answer.notes ?? [])).map(printable));
   }
 
-  /** Writes notes that matter even with `--quiet`. Each is said once. Programs find them in the document. */
+  /**
+   * Writes notes that matter even with `--quiet`, each only once. Writes nothing for JSON or YAML output, where the
+   * notes are part of the document.
+   */
   warn(notes: readonly string[]): void {
     if (this.structured) return;
     for (const text of notes) {
-      if (!this.#said.has(text)) this.note(`note: ${text}`);
-      this.#said.add(text);
+      if (!this.#shownNotes.has(text)) this.note(`note: ${text}`);
+      this.#shownNotes.add(text);
     }
   }
 
@@ -281,7 +287,7 @@ export class Context {
     this.write(`${JSON.stringify(value, null, 2)}\n`);
   }
 
-  /** Writes one value of an endless list: a line of JSON, or a YAML document. */
+  /** Writes one item of a stream: as a line of JSON, as a YAML document, or as `text`. */
   async showItem(value: unknown, text: () => string): Promise<void> {
     if (this.options.output === 'json') return this.write(`${JSON.stringify(value)}\n`);
     if (this.options.output === 'yaml') {

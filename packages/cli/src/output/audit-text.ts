@@ -6,7 +6,7 @@ import { shortCommit } from '../sdk/texts/follow-changes.ts';
 import type { Paint } from '../terminal/terminal.ts';
 
 /** Quotes a value that could pass for several columns. */
-function word(value = '-'): string {
+function quoted(value = '-'): string {
   return /^[\w.:/@,()-]+$/.test(value) ? value : JSON.stringify(value);
 }
 
@@ -22,8 +22,8 @@ export function auditText(line: AuditLine, paint: Paint, wide: boolean): string 
   const shown = commit === undefined || wide ? commit : shortCommit(commit);
   const details = Object.entries({ code, role: grant?.role, project, disabled, ip, commit: shown, ...more })
     .filter(([, value]) => value !== undefined)
-    .map(([name, value]) => `${name}=${word(String(value))}`);
+    .map(([name, value]) => `${name}=${quoted(String(value))}`);
   const outcome = paint(line.outcome === 'refused' ? 'bad' : 'faint', line.outcome.padEnd(9));
-  const who = [word(line.host).padEnd(4), word(line.principal).padEnd(10)];
-  return `${[time, ...who, outcome, word(line.action ?? command).padEnd(14), word(line.object), ...details].join('  ')}\n`;
+  const who = [quoted(line.host).padEnd(4), quoted(line.principal).padEnd(10)];
+  return `${[time, ...who, outcome, quoted(line.action ?? command).padEnd(14), quoted(line.object), ...details].join('  ')}\n`;
 }

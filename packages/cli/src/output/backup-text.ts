@@ -47,7 +47,7 @@ function selectText({ settings }: ScheduleView): string {
   return labels.join(',') || 'all';
 }
 
-/** Of two targets, the older result counts. */
+/** Formats when the maintenance task `type` last passed. If it runs for two targets, the older result is shown. */
 function passedCell({ followUps = [] }: ScheduleView, type: string, paint: Paint, nowMs: number): string {
   const own = followUps.filter((one) => one.type === type).sort((a, b) => (a.passedAtMs ?? 0) - (b.passedAtMs ?? 0));
   if (own[0] === undefined) return '-';

@@ -30,7 +30,10 @@ export function quorumText(quorum: ClusterStatus['quorum'], leader: boolean, pai
   return `${paint('good', 'held')}: ${count}, tolerates ${spare} more failure${spare === 1 ? '' : 's'}`;
 }
 
-/** What to do when there is no leader; undefined when all is as it should be. */
+/**
+ * Returns advice for a host that was removed, left out of a recovery or is overloaded, or for a cluster without a
+ * leader. Undefined if all is well.
+ */
 function nextText({ local, leader }: ClusterStatus): string | undefined {
   if (local.superseded === true) {
     return 'this cluster was recovered without this host: join it again with "n3xctl cluster join TOKEN"';
@@ -43,7 +46,10 @@ function nextText({ local, leader }: ClusterStatus): string | undefined {
   return 'bring the missing voters back; if they are lost forever: "n3xd recover --help"';
 }
 
-/** What the VMs of the answering host do while it has no quorum. Undefined for a host that is no member any more. */
+/**
+ * Says what happens to the VMs of the answering host while it has no quorum. Undefined if the host is no longer a
+ * member.
+ */
 export function withoutQuorumText({
   name,
   runsAlone,
@@ -73,7 +79,10 @@ function replicaWaitText({ replicaWaitSeconds: seconds }: ClusterStatus['cluster
   return `a failover that loses writes ${seconds === 0 ? 'does not wait' : `waits ${formatSpan(seconds * 1000)}`} for the lost host`;
 }
 
-/** Shown for a fleet, or if a user has set it. */
+/**
+ * Describes how long failovers wait after many agents are lost at once. Undefined unless the cluster has more than
+ * `DIRECT_HOSTS` agents, or a user has set that wait.
+ */
 function outagesText({ cluster: { settings }, hosts }: ClusterStatus): string | undefined {
   const isFleet = hosts.filter((host) => host.settings.role === 'agent').length > DIRECT_HOSTS;
   if (!isFleet && settings.outageWaitSeconds === undefined) return undefined;
@@ -82,14 +91,14 @@ function outagesText({ cluster: { settings }, hosts }: ClusterStatus): string | 
   return `failovers ${wait} if three in four agents are lost${isFleet ? '' : `, with ${DIRECT_HOSTS + 1} or more agents`}`;
 }
 
-/** How the host that answers makes sure that a read is not behind. */
+/** Says how the answering host makes sure that its reads are up to date. */
 function readsText({ name, reads }: ClusterStatus['local']): string {
   return reads === 'lease'
     ? `by the lease of ${name}, without messages; this relies on correct clocks`
     : `confirmed by a majority of the voters`;
 }
 
-/** The version of a source for new builds, and the hosts that have another one. */
+/** Describes the version of a source that new builds use, and names the hosts that have a different version. */
 function sourceText({ cluster: { sources }, hosts }: ClusterStatus, role: SourceRole): string | undefined {
   const pin = sources?.[role]?.pin;
   if (pin === undefined) {

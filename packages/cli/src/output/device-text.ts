@@ -32,7 +32,7 @@ export function deviceDetails({ name, projects, mappings, users, collection }: D
   ]);
 }
 
-/** The text of `host devices`. A USB device chooses its own description. */
+/** The text of `host devices`. Descriptions are made printable, because a USB device supplies its own. */
 export function hardwareText({ items, shareRoots, problems }: HostDevices): string {
   const columns: Column<HardwareView>[] = [
     { head: 'TYPE', cell: ({ type }) => type },

@@ -1,4 +1,4 @@
-/** Drains and plans as text for people. */
+/** Drains and rebalancing plans as text for people. */
 
 import type { DrainView, RebalancePlanView } from '@n3x/core/api/move-routes';
 import type { HostView } from '@n3x/core/api/schemas';
@@ -28,7 +28,7 @@ export function drainCell({ drain, vms }: Pick<HostView, 'drain' | 'vms'>, paint
   }
 }
 
-/** How far it is, in one line: `3 of 10 moved, 2 moving, 4 waiting, 1 stuck`. */
+/** The progress of a drain in one line: `3 of 10 moved, 2 moving, 4 waiting, 1 stuck`. */
 export function drainLine(view: DrainView): string {
   const total = view.drain?.total ?? view.vms.length;
   const parts = [`${view.moved} of ${total} moved`];
@@ -48,7 +48,7 @@ export function volumesLeftText({ volumes }: DrainView): string {
   return `${volumes.length} ${word} on the host (${firstFew(volumes, 8)}); to move ${them}: n3xctl volume move\n`;
 }
 
-/** What stays and why, one line a VM. */
+/** Lists the VMs that are still on the host, one per line, with the reason. */
 export function stayingText(view: DrainView): string {
   return view.vms.map((vm) => `  ${vm.name}: ${printable(vm.text)}\n`).join('');
 }

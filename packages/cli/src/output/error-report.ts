@@ -1,4 +1,4 @@
-/** How an error reads: one line, a hint where there is one, or a JSON document. */
+/** Formats an error for output: as one line with an optional hint, or as a JSON document. */
 import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { ConnectionError } from '../sdk/errors/connection-error.ts';
 import { UsageError } from '../sdk/errors/usage-error.ts';
@@ -16,7 +16,7 @@ export interface ErrorReport {
   readonly exitCode: number;
 }
 
-/** An error of the API with what only the client knows about it. */
+/** An `N3xError` with a hint and a log excerpt, which the client adds. */
 export class CommandFailure extends N3xError {
   /** What to do, as a second line for people. */
   readonly hint: string | undefined;
@@ -41,12 +41,12 @@ export class Interrupted extends CommandFailure {
   }
 }
 
-/** The ways out when the quorum is lost. */
-export const NO_QUORUM_WAYS =
+/** Advice on what to do when the quorum is lost. */
+export const NO_QUORUM_ADVICE =
   '--stale still shows what this host knows; if the other hosts are off, see run-alone in "n3xctl manual failures"; if they are lost forever: "n3xd recover --help"';
 
 const HINTS: Readonly<Partial<Record<string, string>>> = {
-  [ERROR_CODES.noQuorum]: `without a quorum, VMs that may fail over are frozen; ${NO_QUORUM_WAYS}`,
+  [ERROR_CODES.noQuorum]: `without a quorum, VMs that may fail over are frozen; ${NO_QUORUM_ADVICE}`,
 };
 
 function oneLine(text: string): string {

@@ -1,4 +1,4 @@
-/** What the exit code of n3xctl says. The numbers are part of the interface and never change their meaning. */
+/** The exit codes of n3xctl. The numbers are part of the interface and never change their meaning. */
 import { ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
 import { ConnectionError } from '../sdk/errors/connection-error.ts';
 import { UsageError } from '../sdk/errors/usage-error.ts';
@@ -18,7 +18,7 @@ export const EXIT_CODES = {
   forbidden: 10,
   differs: 11,
   badForecast: 12,
-  /** Beyond what most commands end with: `lock run` gives the code of its command. */
+  /** The lock codes are high, because `lock run` passes on its command's exit code and few commands use these. */
   locked: 120,
   lockLost: 121,
   /** 128 + SIGINT, as shells count it. */
@@ -63,7 +63,7 @@ const BY_ERROR_CODE: Readonly<Partial<Record<ErrorCode, number>>> = {
   [ERROR_CODES.identity]: EXIT_CODES.refused,
 };
 
-/** Ends n3xctl with this code and without a word: all has been said. */
+/** Ends n3xctl with this exit code without printing an error. Throw it when the output is already complete. */
 export class ExitWith extends Error {
   readonly exitCode: number;
 
@@ -74,7 +74,10 @@ export class ExitWith extends Error {
   }
 }
 
-/** A plan has a refused object. The error has the code of that refusal, but the exit code is the same for all plans. */
+/**
+ * The error for a plan with a refused object. It carries the error code of that refusal, but always gives the exit code
+ * `refused`.
+ */
 export class RefusedPlan extends N3xError {}
 
 /** The exit code for an error that ended a command. */

@@ -1,4 +1,7 @@
-/** A follow in a few words, for the texts of other nouns. It loads no schemas. */
+/**
+ * Short descriptions of a follow, for the output of other commands such as `cluster status`. This file loads no
+ * schemas.
+ */
 import type { FollowView } from '@n3x/core/api/follow-routes';
 import type { NamedCommit } from '@n3x/core/model/follow/follow';
 import { type Followed, shortCommit } from '../sdk/texts/follow-changes.ts';
@@ -22,13 +25,13 @@ export function commitText({ commit, subject }: NamedCommit): string {
   return `${shortCommit(commit)}${subject && ` "${printable(subject)}"`}`;
 }
 
-/** A follow in `cluster status`, whose warnings have its problems. */
+/** Summarises a follow for `cluster status`. Its problems are left out, because the warnings there show them. */
 export function followSummary({ name, state, deployed, change }: FollowView, paint: Paint): string {
   const commits = [deployed && `at ${commitText(deployed)}`, change && `${shortCommit(change.commit)} is pending`];
   return [`${name}: ${paint(STATE_TONES[state], state)}`, ...commits].filter(Boolean).join(', ');
 }
 
-/** The commit of a host or object, in its own details. */
+/** Describes the commit that a followed host or object is at, for the details of that host or object. */
 export function followedText({ name, commit, pending, drift }: Followed, paint: Paint): string {
   const remarks = [pending && `pending: ${printable(pending)}`, drift && paint('busy', `drift: ${printable(drift)}`)];
   return [`${name}, ${commit === null ? 'no commit yet' : `at commit ${shortCommit(commit)}`}`, ...remarks]

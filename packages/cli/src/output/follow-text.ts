@@ -26,7 +26,7 @@ export function openingText({ fromMs, untilMs }: Opening, nowMs: number): string
     : `opens in ${formatSpan(fromMs - nowMs)}, at ${formatTime(fromMs)}`;
 }
 
-/** Where a follow is, in one line. */
+/** The state of a follow, in one line. */
 export function followLine({ name, state, message, deployed }: FollowView): string {
   if (state === 'current' && deployed !== null && message === '')
     return `follow ${name}: commit ${commitText(deployed)} is deployed\n`;
@@ -52,7 +52,7 @@ export function followTable(follows: readonly FollowView[], paint: Paint, nowMs:
   return renderTable(columns, follows, wide);
 }
 
-/** The options of its rollouts, as their flags. */
+/** Formats the options of a follow's rollouts as command-line flags. */
 function rulesText({ rollout }: FollowSettings): string {
   const span = (seconds: number | undefined) => seconds && exactSpan(seconds);
   const flags = [
@@ -104,16 +104,16 @@ function fieldsText(follow: FollowDetail, paint: Paint, nowMs: number): string {
 
 /** Everything about one follow. */
 export function followDetails(follow: FollowDetail, paint: Paint, nowMs: number, wide: boolean): string {
-  const place = <Row extends FollowedHost | FollowedObject>(pending: (row: Row) => string): Column<Row>[] => [
+  const commitColumns = <Row extends FollowedHost | FollowedObject>(pending: (row: Row) => string): Column<Row>[] => [
     { head: 'COMMIT', cell: ({ commit }) => idCell(commit, wide) },
     { head: 'PENDING', cell: (row) => printable(pending(row)) || '-' },
     { head: 'DRIFT', cell: ({ drift }) => (drift === null ? '-' : paint('busy', printable(drift))) },
   ];
-  const hosts: Column<FollowedHost>[] = [{ head: 'HOST', cell: ({ name }) => name }, ...place(hostPendingText)];
+  const hosts: Column<FollowedHost>[] = [{ head: 'HOST', cell: ({ name }) => name }, ...commitColumns(hostPendingText)];
   const objects: Column<FollowedObject>[] = [
     { head: 'OBJECT', cell: ({ kind, name }) => `${kind}/${name}` },
     { head: 'COLLECTION', cell: ({ collection }) => collection },
-    ...place(objectPendingText),
+    ...commitColumns(objectPendingText),
   ];
   const outcomes: Column<Outcome>[] = [
     { head: 'COMMIT', cell: ({ commit }) => idCell(commit, wide) },

@@ -1,4 +1,7 @@
-/** What a shutdown of its host does to a VM whose host has no lease. */
+/**
+ * Helps to warn before a host shuts down: VMs that are frozen for lack of a lease are then killed without a clean
+ * shutdown.
+ */
 import type { LocalStatus, VmView } from '@n3x/core/api/schemas';
 import { FROZEN } from '@n3x/core/model/vm/frozen';
 

@@ -1,4 +1,4 @@
-/** How a VM is looked after, as text for people. */
+/** A VM's readiness probe, health probe and restart policy as text for people. */
 
 import type { VmView } from '@n3x/core/api/schemas';
 import { AFTER_TIMEOUT_SECONDS, skippedText } from '@n3x/core/model/start-order/start-order';
@@ -40,18 +40,21 @@ function restartText(spec: VmView['spec']): string {
   return `${policy}, at most ${maxRestarts} within ${windowSeconds}s${unhealthy}`;
 }
 
-/** The fields of `vm show` about readiness, health, restarts and the time to stop. Without `wide`, a rule shows only while it is at work. */
+/**
+ * The fields of `vm show` about readiness, health, restarts and the stop timeout. Without `wide`, each of these
+ * settings is shown only in the phase in which it applies.
+ */
 export function careFields(vm: VmView, wide: boolean): [string, string | undefined][] {
   const { spec, status } = vm;
-  const during = (phase: VmView['phase'], text: string) => (wide || vm.phase === phase ? text : undefined);
+  const ifInPhase = (phase: VmView['phase'], text: string) => (wide || vm.phase === phase ? text : undefined);
   const again = status.startedAgain;
   const afterSeconds = spec.afterTimeoutSeconds ?? AFTER_TIMEOUT_SECONDS;
   return [
     ['Starts after', spec.after && `${spec.after.join(', ')} (waits at most ${afterSeconds}s)`],
     ['Last start', status.skipped && printable(skippedText(status.skipped))],
-    ['Ready when', during('starting', `${probeText(spec.readiness)} (within ${spec.readyTimeoutSeconds}s)`)],
-    ['Healthy when', during('unhealthy', healthText(spec))],
-    ['Restart', during('failed', restartText(spec))],
+    ['Ready when', ifInPhase('starting', `${probeText(spec.readiness)} (within ${spec.readyTimeoutSeconds}s)`)],
+    ['Healthy when', ifInPhase('unhealthy', healthText(spec))],
+    ['Restart', ifInPhase('failed', restartText(spec))],
     ['Restarted', again === undefined ? undefined : `${again} lately, because its process had ended`],
     ['Updates', spec.switch && 'switch in place where possible'],
     [
@@ -59,7 +62,7 @@ export function careFields(vm: VmView, wide: boolean): [string, string | undefin
       status.rebootCause &&
         `for generation ${status.rebootCause.generation}, because ${printable(status.rebootCause.message)}`,
     ],
-    ['Stop within', during('stopping', `${spec.stopTimeoutSeconds}s`)],
+    ['Stop within', ifInPhase('stopping', `${spec.stopTimeoutSeconds}s`)],
     ['Last stop', status.killed === undefined ? undefined : killedText(vm, status.killed)],
   ];
 }

@@ -21,7 +21,7 @@ import { powerMethodText } from './power-text.ts';
 import { hostDataFields } from './replica-text.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
 
-/** Its state, in a word or two. */
+/** A host's state, in a word or two. */
 function stateText(host: HostView, paint: Paint): string {
   if (host.membership === 'joining' || host.membership === 'leaving') return paint('busy', host.membership);
   if (host.membership === 'lost') return paint('bad', 'lost');
@@ -33,14 +33,14 @@ function stateText(host: HostView, paint: Paint): string {
   return host.cordonedSinceMs === undefined ? paint('good', 'up') : paint('busy', 'cordoned');
 }
 
-/** Its state, and since when it is heard from or not: `drained, up for 5m`. */
+/** A host's state, and how long it has been reachable or unreachable: `drained, up for 5m`. */
 function sinceText(host: HostView, paint: Paint, nowMs: number): string {
   const state = stateText(host, paint);
   const heard = host.reachable ? paint('good', 'up') : paint('bad', 'unreachable');
   return `${state === heard ? '' : `${state}, `}${heard} for ${formatAge(host.reachableSinceMs, nowMs)}`;
 }
 
-/** What it is in the Raft group. */
+/** A host's role in the Raft group. */
 function raftText(host: HostView): string {
   return host.leader ? 'leader' : host.membership;
 }
@@ -51,12 +51,12 @@ function labelsText(host: HostView): string {
     .join(', ');
 }
 
-/** An amount in one cell: `6/3.5G`. */
+/** Formats vCPUs and memory for one cell: `6/3.5G`. */
 function amount({ vcpu, memoryMib }: HostView['free']): string {
   return `${vcpu}/${formatMemory(memoryMib)}`;
 }
 
-/** Whether its fencing watchdog works; without it the host gets no VMs that may move to another host. */
+/** Says whether a host's fencing watchdog works. Without it, the host gets no VMs that may fail over. */
 function fenceWord({ facts }: HostView, paint: Paint): string {
   if (facts?.fence === undefined) return '-';
   return facts.fence.works ? paint('good', 'works') : paint('bad', 'fails');
@@ -67,7 +67,7 @@ function fenceText(host: HostView, paint: Paint): string | undefined {
   return fence === undefined ? undefined : `${fenceWord(host, paint)}: ${printable(fence.message)}`;
 }
 
-/** What another cluster or another host left on its disks. */
+/** Describes the microVMs and volumes that other clusters or hosts have left on this host's disks. */
 function othersText({ name, facts }: HostView): string | undefined {
   if (facts?.others === undefined) return undefined;
   const { vms, volumes } = facts.others;
@@ -85,14 +85,16 @@ function diskText({ pools }: HostView): string {
   return `${formatMemory(sum(({ usedMib }) => usedMib))}/${formatMemory(sum(({ capacityMib }) => capacityMib ?? 0))}`;
 }
 
-/** Why a host holds a longer lease, if its n3xd does not restart. */
+/** The reasons for a longer lease other than a restart of n3xd. */
 const LONGER_LEASE = {
   shutdown: 'its guests shut down',
   switch: 'it activates another system',
   quorum: 'hosts that the quorum needs are going down',
 } as const;
 
-/** Until when its VMs wait for its n3xd. */
+/**
+ * Explains a host's longer lease, such as during a restart of n3xd, and says until when its fenced VMs are affected.
+ */
 function restartText({ restarting }: HostView, nowMs: number): string | undefined {
   if (restarting === undefined) return undefined;
   const until = formatTime(restarting.sinceMs + restarting.waitMs);

@@ -7,7 +7,7 @@ import type { Paint } from '../terminal/terminal.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
 
 const MIB = 1_048_576;
-const TAKEN = {
+const CONSISTENCY_TEXTS = {
   stopped: 'while the VM was stopped',
   running: 'while the VM ran, as after a power cut',
   quiesced: 'while the guest had frozen its file systems',
@@ -24,14 +24,17 @@ function hostText({ host, pool, isWhole, reachable, progress, problem }: ImageVi
   return `${host} (${notes.filter(Boolean).join(', ')})`;
 }
 
-/** The disk of a VM was no file, so nobody has a digest to compare. */
+/**
+ * The image's digest. Empty for an image that was taken from a VM's disk, because there is no original file to compare
+ * it with.
+ */
 function sha256Text({ content, moment }: ImageView): string {
   return moment === undefined ? (content?.sha256 ?? '') : '';
 }
 
 function momentText({ moment }: ImageView): string {
   if (moment === undefined) return '';
-  return `${TAKEN[moment.consistency]}${moment.note === undefined ? '' : `; ${printable(moment.note)}`}`;
+  return `${CONSISTENCY_TEXTS[moment.consistency]}${moment.note === undefined ? '' : `; ${printable(moment.note)}`}`;
 }
 
 function machineText({ machine: all }: ImageView): string {

@@ -7,15 +7,15 @@ import { printable } from '../sdk/texts/printable.ts';
 import type { Paint } from '../terminal/terminal.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
 
-/** Holders named in a cell. */
-const NAMED = 3;
+/** The maximum number of holders that a table cell names. */
+const NAMED_MAX = 3;
 
 type Claim = LockView['waiters'][number];
 type Hold = LockView['holders'][number];
 
-function named(claims: readonly Claim[]): string {
+function holdersText(claims: readonly Claim[]): string {
   const names = claims.map((claim) => claim.holder);
-  return firstFew(names, NAMED);
+  return firstFew(names, NAMED_MAX);
 }
 
 function reasons(lock: LockView): string {
@@ -30,7 +30,7 @@ function columns(paint: Paint, nowMs: number): Column<LockView>[] {
       head: 'HELD',
       cell: (lock) => paint(lock.free === 0 ? 'busy' : 'good', `${lock.holders.length}/${lock.slots}`),
     },
-    { head: 'HOLDER', cell: (lock) => named(lock.holders) },
+    { head: 'HOLDER', cell: (lock) => holdersText(lock.holders) },
     { head: 'SINCE', cell: (lock) => formatAge(oldest(lock), nowMs) },
     { head: 'WAITING', cell: (lock) => String(lock.waiters.length) },
     { head: 'REASON', cell: (lock) => reasons(lock) || '-' },
@@ -51,16 +51,16 @@ export function lockTable(locks: readonly LockView[], paint: Paint, nowMs: numbe
 }
 
 /** Whether the holder must renew the claim. A rollout need not. */
-function isRenewed(claim: Claim | Hold): boolean {
+function needsRenewal(claim: Claim | Hold): boolean {
   return !('rollout' in claim) || claim.rollout === undefined;
 }
 
 function renewedText(claim: Claim, nowMs: number): string {
-  return isRenewed(claim) ? formatAge(claim.renewedAtMs, nowMs) : '-';
+  return needsRenewal(claim) ? formatAge(claim.renewedAtMs, nowMs) : '-';
 }
 
 function ttlText(claim: Claim): string {
-  return isRenewed(claim) ? formatSpan(claim.ttlMs) : '-';
+  return needsRenewal(claim) ? formatSpan(claim.ttlMs) : '-';
 }
 
 function claimColumns(nowMs: number): Column<Claim>[] {
@@ -69,7 +69,7 @@ function claimColumns(nowMs: number): Column<Claim>[] {
     { head: 'TOKEN', cell: (claim) => ('token' in claim ? String((claim as Hold).token) : '-') },
     { head: 'TICKET', cell: (claim) => String(claim.ticket) },
     { head: 'ASKED', cell: (claim) => `${formatAge(claim.requestedAtMs, nowMs)} ago` },
-    { head: 'RENEWED', cell: (claim) => (isRenewed(claim) ? `${renewedText(claim, nowMs)} ago` : '-') },
+    { head: 'RENEWED', cell: (claim) => (needsRenewal(claim) ? `${renewedText(claim, nowMs)} ago` : '-') },
     { head: 'TTL', cell: ttlText },
     { head: 'REASON', cell: (claim) => printable(claim.reason) || '-' },
   ];

@@ -1,4 +1,4 @@
-/** What hosts found about a network, as text for people. */
+/** The results of `network check` as text for people. */
 import type { NetworkCheck } from '@n3x/core/api/host-network-routes';
 import { printable } from '../sdk/texts/printable.ts';
 import type { Paint } from '../terminal/terminal.ts';

@@ -10,16 +10,16 @@ import type { Paint } from '../terminal/terminal.ts';
 import { shapeText } from './shape-text.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
 
-/** More than anybody counts. */
+/** Counts of free addresses above this are shown as "many". */
 const MANY = 1_000_000_000;
 
-/** What there is of each version, by the versions in order. */
-function each(text: (family: Family) => string | undefined): string {
+/** Joins the texts for IPv4 and IPv6, skipping a version that has none. */
+function perFamily(text: (family: Family) => string | undefined): string {
   return FAMILIES.flatMap((family) => text(family) ?? []).join(', ');
 }
 
 function freeText(network: NetworkView): string {
-  return each((family) => {
+  return perFamily((family) => {
     const free = network.free[family];
     return free === undefined ? undefined : free > MANY ? 'many' : String(free);
   });
@@ -46,7 +46,7 @@ function columns(paint: Paint, nowMs: number): Column<NetworkView>[] {
     {
       head: 'SUBNET',
       cell: (network) =>
-        each((family) => network.spec[family]?.subnet) ||
+        perFamily((family) => network.spec[family]?.subnet) ||
         `${network.spec.link?.trunk ? '' : 'DHCP on '}${linkText(network)}`,
     },
     { head: 'USED', cell: (network) => String(network.uses) },
@@ -55,12 +55,12 @@ function columns(paint: Paint, nowMs: number): Column<NetworkView>[] {
     { head: 'HOLD', cell: holdText },
     { head: 'AGE', cell: (network) => formatAge(network.createdAtMs, nowMs) },
     { head: 'LINK', wide: true, cell: (network) => linkText(network) ?? '-' },
-    { head: 'GATEWAY', wide: true, cell: (network) => each((family) => network.spec[family]?.gateway) || '-' },
+    { head: 'GATEWAY', wide: true, cell: (network) => perFamily((family) => network.spec[family]?.gateway) || '-' },
     { head: 'DNS', wide: true, cell: (network) => network.spec.dns?.join(', ') ?? '-' },
     {
       head: 'EXCLUDED',
       wide: true,
-      cell: (network) => each((family) => network.spec[family]?.exclude?.join(', ')) || '-',
+      cell: (network) => perFamily((family) => network.spec[family]?.exclude?.join(', ')) || '-',
     },
   ];
 }
@@ -87,7 +87,7 @@ function releasedColumns(nowMs: number): Column<Released>[] {
   ];
 }
 
-/** What happens to connections between VMs. */
+/** Says whether a network is open or closed to connections between its VMs. */
 export function defaultText(spec: NetworkSpec): string {
   if (spec.link?.trunk !== undefined) return 'none: its VMs are routers, and may send anything on its VLANs';
   const rules = enforcedRules(spec);
@@ -143,8 +143,8 @@ export function networkDetails(network: NetworkView | NetworkDetail, nowMs: numb
     ['Link', link && `${link}, ${isBridged ? 'addresses from your router' : `packets of up to ${mtuOf(spec)} bytes`}`],
     ['ACL', link && defaultText(spec)],
     ['Shape', shapeText(spec.shape)],
-    ['DNS', spec.dns?.join(', ') ?? (each((family) => network.nameServer?.[family]) || undefined)],
-    ['Hosts', network.hosts?.map((host) => each((family) => host[family]) || 'none free').join(', ')],
+    ['DNS', spec.dns?.join(', ') ?? (perFamily((family) => network.nameServer?.[family]) || undefined)],
+    ['Hosts', network.hosts?.map((host) => perFamily((family) => host[family]) || 'none free').join(', ')],
     ['Hold', holdText(network)],
     ['In use', isBridged ? String(network.uses) : `${network.uses}, ${network.held} held, ${freeText(network)} free`],
     ['Collection', network.collection?.name],

@@ -5,7 +5,7 @@ import { basename, dirname, join } from 'node:path';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { reasonOf } from '../sdk/errors/file-error.ts';
 
-/** A new file is for its owner only. Rejects with `N3X_STORAGE`. */
+/** Opens a file for writing. A new file is accessible only to its owner. Rejects with `N3X_STORAGE`. */
 export async function openForWriting(path: string, flags: 'w' | 'wx'): Promise<FileHandle> {
   try {
     return await open(path, flags, 0o600);
@@ -15,7 +15,10 @@ export async function openForWriting(path: string, flags: 'w' | 'wx'): Promise<F
   }
 }
 
-/** The file that is written until its content is whole, beside the one it replaces, readable by its owner only. */
+/**
+ * Creates a hidden temporary file next to `path`, accessible only to its owner. The caller renames it to `path` once it
+ * is complete.
+ */
 export async function openBeside(path: string): Promise<{ readonly file: FileHandle; readonly path: string }> {
   const beside = join(dirname(path), `.${basename(path)}.${randomBytes(4).toString('hex')}`);
   return { file: await openForWriting(beside, 'wx'), path: beside };

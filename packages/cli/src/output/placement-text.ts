@@ -1,24 +1,24 @@
-/** Where VMs are or would be, as text for people. */
+/** The placement of a VM, with each host's score, as text for people. */
 import type { PlacementView } from '@n3x/core/api/placement-routes';
 import { formatAge } from '../sdk/texts/age.ts';
 import type { Paint } from '../terminal/terminal.ts';
 import { dataFields } from './replica-text.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
 
-type Opinion = PlacementView['hosts'][number];
+type HostVerdict = PlacementView['hosts'][number];
 
 function number(value: number): string {
   return value.toFixed(1);
 }
 
-/** The rules against a host, or what its score is made of. */
-function why({ fits, rules, parts }: Opinion): string {
+/** The rules that exclude a host, or else the parts of its score. */
+function why({ fits, rules, parts }: HostVerdict): string {
   if (!fits) return rules.map(({ text }) => text).join(' and ');
   return parts.map(({ part, points }) => `${part} ${number(points)}`).join(', ');
 }
 
-function columns(view: PlacementView, paint: Paint): Column<Opinion>[] {
-  const mark = ({ host, here }: Opinion) => {
+function columns(view: PlacementView, paint: Paint): Column<HostVerdict>[] {
+  const mark = ({ host, here }: HostVerdict) => {
     if (view.asOf === 'decision') return host === view.choice ? ' (chosen)' : '';
     return here ? ' (here)' : host === view.choice ? ' (chosen)' : '';
   };
@@ -31,16 +31,16 @@ function columns(view: PlacementView, paint: Paint): Column<Opinion>[] {
   ];
 }
 
-/** When it was decided, by whom and from what. */
-function circumstances({ decision }: PlacementView, nowMs: number): string {
+/** Says when the placement was decided, by whom, and from the state at which index. */
+function decisionText({ decision }: PlacementView, nowMs: number): string {
   if (decision === null) return '';
   const { atMs, index, by, from } = decision;
   const seen = by === null ? '' : `, by ${by} from the state of index ${from}`;
   return `; decided ${formatAge(atMs, nowMs)} ago at index ${index}${seen}`;
 }
 
-/** What became of the hosts that are not listed. */
-function unlisted({ decision }: PlacementView): string {
+/** Summarises why the hosts that are not listed were not chosen. */
+function unlistedText({ decision }: PlacementView): string {
   if (decision === null) return '';
   const { considered, excluded, others } = decision;
   const parts = excluded.map(({ rule, hosts }) => `${hosts} ruled out by ${rule}`);
@@ -50,12 +50,12 @@ function unlisted({ decision }: PlacementView): string {
 
 /** A summary, then the hosts, the best ones first. */
 export function placementText(view: PlacementView, paint: Paint, nowMs: number, wide: boolean): string {
-  // A host that was chosen by turn comes first, even without a better score.
+  // Keep the order of a recorded decision: a host that was chosen in rotation comes first, even without a better score.
   const hosts =
     view.asOf === 'decision' ? view.hosts : [...view.hosts].sort((a, b) => (b.score ?? -1) - (a.score ?? -1));
   const priority = view.priority === 0 ? '' : `, priority ${view.priority}`;
-  const head = `vm ${view.name}: ${view.summary}\nby ${view.strategy}${priority}${circumstances(view, nowMs)}\n`;
+  const head = `vm ${view.name}: ${view.summary}\nby ${view.strategy}${priority}${decisionText(view, nowMs)}\n`;
   const table = hosts.length === 0 ? '' : `\n${renderTable(columns(view, paint), hosts, wide)}`;
   const data = renderFields(dataFields(view, paint, nowMs, true));
-  return `${head}${table}${unlisted(view)}${data === '' ? '' : `\n${data}`}`;
+  return `${head}${table}${unlistedText(view)}${data === '' ? '' : `\n${data}`}`;
 }

@@ -15,7 +15,7 @@ const ACTIONS: Readonly<Record<Planned['action'], readonly [sign: string, tone: 
   none: [' ', 'faint', 'unchanged', 'unchanged'],
 };
 
-/** Objects that a shared hint names. */
+/** The maximum number of other objects that a shared hint names. */
 const NAMED_MAX = 5;
 
 function valueText(value: unknown): string {
@@ -53,7 +53,7 @@ function objectText({ kind, name, action, drift, fields, notes, placements }: Pl
   return `${head}${drift ? ' (drift: it was changed since the last apply)' : ''}\n${lines.join('')}`;
 }
 
-/** A hint that several objects share stays only with the first, and names the others. */
+/** Shows a hint that several objects share only once, at the first object, and appends the names of the others. */
 function withHintsOnce(objects: readonly Planned[]): Planned[] {
   const hints = objects.flatMap((one) => messagesOf(one, 'hint').map((message) => ({ message, one })));
   const sharers = Map.groupBy(hints, ({ message }) => message);

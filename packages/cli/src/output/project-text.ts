@@ -7,7 +7,7 @@ import type { Paint } from '../terminal/terminal.ts';
 import { annotationFields } from './annotation-fields.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
 
-const WORDS: Readonly<Record<QuotaResource, string>> = {
+const RESOURCE_NAMES: Readonly<Record<QuotaResource, string>> = {
   vcpu: 'vcpu',
   memoryMib: 'memory',
   diskMib: 'disk',
@@ -15,14 +15,14 @@ const WORDS: Readonly<Record<QuotaResource, string>> = {
   snapshotMib: 'snapshots',
 };
 
-/** An older n3xd does not count snapshots. */
+/** Formats an amount of a resource. The value is undefined for snapshots if n3xd is too old to count them. */
 function amount(resource: QuotaResource, value: number | undefined): string {
   if (value === undefined) return '-';
   if (resource === 'vcpu' || resource === 'vms') return String(value);
   return value === 0 ? '0' : formatMemory(value);
 }
 
-/** What is used, and of how much: `6/8`, or `6` without a maximum. Full is marked. */
+/** Formats use and quota: `6/8`, or `6` without a maximum. A full quota is highlighted. */
 function usedCell(project: ProjectView, resource: QuotaResource, paint: Paint): string {
   const used = amount(resource, project.used[resource]);
   const maximum = project.quotas[resource]?.maximum;
@@ -31,14 +31,14 @@ function usedCell(project: ProjectView, resource: QuotaResource, paint: Paint): 
   return (project.used[resource] ?? 0) >= maximum && maximum > 0 ? paint('busy', text) : text;
 }
 
-/** Every guarantee with what of it is in use by VMs that have a host: `vcpu 3 of 4`. */
+/** Lists each guarantee, and how much of it the VMs that have a host use: `vcpu 3 of 4`. */
 function guaranteesText(project: ProjectView): string {
   return (['vcpu', 'memoryMib', 'diskMib', 'vms'] as const)
     .flatMap((resource) => {
       const guaranteed = project.quotas[resource]?.guaranteed;
       if (guaranteed === undefined) return [];
       const standing = amount(resource, project.standing[resource]);
-      return [`${WORDS[resource]} ${standing} of ${amount(resource, guaranteed)}`];
+      return [`${RESOURCE_NAMES[resource]} ${standing} of ${amount(resource, guaranteed)}`];
     })
     .join(', ');
 }
@@ -95,7 +95,7 @@ export function projectDetails(project: ProjectView, nowMs: number): string {
 /** One line after a change: the change and the use of quotas. */
 export function projectLine(project: ProjectView, done: string): string {
   const parts = (['vms', 'vcpu', 'memoryMib', 'diskMib', 'snapshotMib'] as const).flatMap((resource) =>
-    project.quotas[resource] === undefined ? [] : [`${WORDS[resource]} ${quotaField(project, resource)}`],
+    project.quotas[resource] === undefined ? [] : [`${RESOURCE_NAMES[resource]} ${quotaField(project, resource)}`],
   );
   return `project ${project.name}: ${done}${parts.length === 0 ? ' (no quotas)' : ` (${parts.join(', ')})`}\n`;
 }

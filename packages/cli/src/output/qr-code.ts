@@ -3,12 +3,15 @@ import { generate } from 'lean-qr';
 
 /** Width of the light border, in modules. */
 const BORDER = 4;
-/** By which halves of the character are light: 1 is the upper one, and 2 the lower one. */
+/** Block characters, indexed by their light halves: add 1 for the upper half, and 2 for the lower half. */
 const BLOCKS = ' ▀▄█';
 const WHITE_ON_BLACK = '\x1b[97;40m';
 const RESET = '\x1b[0m';
 
-/** The code, with two rows in each line. Without `hasColours` it is inverted on a light background. */
+/**
+ * Renders a QR code with two rows of modules per line. Without `hasColours`, it appears inverted on a terminal with a
+ * light background.
+ */
 export function qrCode(text: string, hasColours: boolean): string {
   const code = generate(text);
   const light = (x: number, y: number) => Number(!code.get(x, y));

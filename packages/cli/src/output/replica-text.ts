@@ -30,7 +30,7 @@ export function clockText(atMs: number, nowMs: number): string {
   return formatTime(nowMs).startsWith(date) ? time : `${date} ${time}`;
 }
 
-/** What a VM lacks after a failover. */
+/** Describes the writes that a failover loses. */
 export function lossText(lossMs: number): string {
   return lossMs === 0 ? 'nothing' : `up to ${roughDuration(lossMs)} of writes`;
 }
@@ -58,6 +58,7 @@ export function replicaCell(replicas: ReplicasView | undefined, paint: Paint, no
 
 const WEEK_MS = 7 * 86_400_000;
 
+/** Describes the replica that one host holds: its age, and its problem or progress. */
 function heldText(
   held: Omit<ReplicasView['hosts'][number], 'host' | 'reachable'>,
   paint: Paint,
@@ -98,10 +99,10 @@ export function replacedText({ name, vm, afterMs }: ReplacedView, nowMs: number)
 }
 
 /**
- * The commands that give a VM a replaced volume back. The volume that it has now is kept. The move needs the old host,
- * so it comes before the stop.
+ * Returns the command line that gives a replaced volume back to its VM. The VM's current volume is kept. The move needs
+ * the old host, so it comes before the stop.
  */
-function wayBack({ uid, name, vm, host, successor }: ReplacedView): string | undefined {
+function reattachCommands({ uid, name, vm, host, successor }: ReplacedView): string | undefined {
   if (successor === undefined) return undefined;
   const lines = [
     ...(successor.host === null || successor.host === host ? [] : [`volume move ${uid} --to ${successor.host} --wait`]),
@@ -113,8 +114,11 @@ function wayBack({ uid, name, vm, host, successor }: ReplacedView): string | und
   return lines.map((line) => `n3xctl ${line}`).join(' && ');
 }
 
-/** The ways to use a replaced volume, or to delete it. `prune` has the arguments that select several. */
-export function replacedWays(uid: string, volumes: readonly ReplacedView[], prune = ''): Field[] {
+/**
+ * Returns fields with the commands that read, reattach or delete a replaced volume. `prune` holds the arguments of
+ * `volume prune` that select all of `volumes`.
+ */
+export function replacedCommands(uid: string, volumes: readonly ReplacedView[], prune = ''): Field[] {
   const disk = volumes.find(({ isShare }) => !isShare);
   const project = disk?.vm.slice(0, disk.vm.indexOf('.') + 1);
   const ofDisk: Field = [
@@ -125,7 +129,7 @@ export function replacedWays(uid: string, volumes: readonly ReplacedView[], prun
   return [
     ...(disk === undefined ? [] : [ofDisk]),
     ...(volumes.some(({ isShare }) => isShare) ? [ofShare] : []),
-    ['  to go back', disk?.uid === uid ? wayBack(disk) : undefined],
+    ['  to go back', disk?.uid === uid ? reattachCommands(disk) : undefined],
     volumes.length > 1
       ? ['  to delete all', `n3xctl volume prune ${prune}`]
       : ['  to delete it', `n3xctl volume delete ${uid}`],
@@ -141,7 +145,7 @@ export function replacedNotes(replaced: readonly ReplacedView[], nowMs: number):
   return replaced.map((one) => `${keptText(one, nowMs)}: "n3xctl volume show ${one.uid}" says how to use or delete it`);
 }
 
-/** More replaced volumes than this share one line, unless the output is wide. */
+/** Above this number, replaced volumes are summarised in one line, unless the output is wide. */
 const REPLACED_MAX = 2;
 
 function replacedFields(
@@ -158,7 +162,7 @@ function replacedFields(
   }
   return [
     ...replaced.map((one): Field => [`Replaced ${one.uid}`, keptText(one, nowMs)]),
-    ...replacedWays(replaced.length === 1 ? newest.uid : 'UID', replaced, prune),
+    ...replacedCommands(replaced.length === 1 ? newest.uid : 'UID', replaced, prune),
   ];
 }
 

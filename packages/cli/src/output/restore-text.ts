@@ -4,8 +4,8 @@ import { formatAge } from '../sdk/texts/age.ts';
 import type { Paint } from '../terminal/terminal.ts';
 import { type Column, renderTable } from './table.ts';
 
-/** The results, with their words in the summary. */
-const WORDS = {
+/** The text for each result in the summary. */
+const RESULT_TEXTS = {
   restored: 'restored',
   restoring: 'being restored',
   planned: 'to restore',
@@ -14,11 +14,11 @@ const WORDS = {
   failed: 'failed',
 } as const;
 
-/** What became of one VM. */
+/** The outcome of restoring one VM. */
 export interface Restored {
   readonly vm: string;
   readonly backup: BackupView;
-  readonly result: keyof typeof WORDS;
+  readonly result: keyof typeof RESULT_TEXTS;
   readonly job?: JobView;
   readonly notes?: readonly string[];
   readonly error?: { readonly code: string; readonly message: string; readonly exitCode: number };
@@ -28,9 +28,11 @@ export interface Restored {
 export function restoreSummary(items: readonly Restored[], paint: Paint, nowMs: number): string {
   const jobOf = ({ result, job }: Restored) => (result === 'failed' ? undefined : job);
   const leftOut = (one: Restored) => jobOf(one)?.creates?.leftOut?.map(({ rule }) => rule) ?? [];
-  const stays = (one: Restored) => (jobOf(one)?.creates ?? jobOf(one)?.replaces)?.start === false;
+  const staysStopped = (one: Restored) => (jobOf(one)?.creates ?? jobOf(one)?.replaces)?.start === false;
   const resultOf = (one: Restored) =>
-    one.result === 'failed' ? paint('bad', WORDS.failed) : `${WORDS[one.result]}${stays(one) ? ', stopped' : ''}`;
+    one.result === 'failed'
+      ? paint('bad', RESULT_TEXTS.failed)
+      : `${RESULT_TEXTS[one.result]}${staysStopped(one) ? ', stopped' : ''}`;
   const columns: Column<Restored>[] = [
     { head: 'VM', cell: ({ vm }) => vm },
     { head: 'BACKUP', cell: ({ backup }) => backup.id.slice(0, 8) },
@@ -41,8 +43,13 @@ export function restoreSummary(items: readonly Restored[], paint: Paint, nowMs: 
   ];
   const counted = (words: string, is: (one: Restored) => boolean): string[] =>
     items.some(is) ? [`${items.filter(is).length} ${words}`] : [];
-  const results = Object.entries(WORDS).flatMap(([result, words]) => counted(words, (one) => one.result === result));
-  const facts = [...counted('with something left out', (one) => leftOut(one).length > 0), ...counted('stopped', stays)];
+  const results = Object.entries(RESULT_TEXTS).flatMap(([result, words]) =>
+    counted(words, (one) => one.result === result),
+  );
+  const facts = [
+    ...counted('with something left out', (one) => leftOut(one).length > 0),
+    ...counted('stopped', staysStopped),
+  ];
   const line = `${items.length} VM${items.length === 1 ? '' : 's'}: ${results.join(', ')}`;
   return `${renderTable(columns, items, false)}${line}${facts.length === 0 ? '' : ` (${facts.join(', ')})`}\n`;
 }

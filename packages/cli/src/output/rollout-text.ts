@@ -54,13 +54,13 @@ function actionText({ spec }: RolloutView): string {
 /** The revision that the hosts build. Undefined while it is unknown, and when the flake itself names it. */
 function revisionText({ locked, spec }: RolloutView): string | undefined {
   if (locked === undefined || locked === spec.flake) return undefined;
-  // Beside a commit, the hash of its files says nothing new.
+  // A commit identifies the revision, so drop the redundant `narHash`, `lastModified` and `revCount`.
   const isCommit = /[/=][0-9a-f]{40}(?:[?&]|$)/.test(locked);
   const text = isCommit ? locked.replace(/(?<=[?&])(?:narHash|lastModified|revCount)=[^&]*&?/g, '') : locked;
   return printable(text.replace(/[?&]$/, ''));
 }
 
-/** A health check as its flag takes it. */
+/** Formats a health check as the value of `--health`. */
 export function checkText(check: RolloutCheck): string {
   if (check.type === 'unit') return `unit:${check.unit}`;
   return check.type === 'http' ? check.url : `command:${check.argv.join(' ')}`;
@@ -216,7 +216,7 @@ function changesText({ hosts }: RolloutDetail): string {
     .join('');
 }
 
-/** In which order the hosts go. */
+/** The order in which the hosts are updated: canaries first, and then the others. */
 function orderFields({ hosts, spec }: RolloutDetail): (readonly [string, string])[] {
   const ready = hosts.filter(({ step }) => step === 'ready').map(({ host }) => host);
   const text = (names: readonly string[]) =>
@@ -229,8 +229,8 @@ function orderFields({ hosts, spec }: RolloutDetail): (readonly [string, string]
 }
 
 /**
- * A plan: what would happen to each host, in which order, and how to start it. `canStart`: there is anything to do,
- * so the plan was kept.
+ * Formats a plan: what would happen to each host, in which order, and how to start it. `canStart` is false if there was
+ * nothing to do and the plan was dropped.
  */
 export function planText(
   rollout: RolloutDetail,

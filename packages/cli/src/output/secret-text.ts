@@ -22,14 +22,14 @@ export function secretTable(items: readonly SecretView[], paint: Paint, nowMs: n
     { head: 'HOSTS', cell: ({ hosts }) => hostsText(hosts) || '-' },
     { head: 'AGE', cell: ({ setAtMs }) => formatAge(setAtMs, nowMs) },
     { head: 'FOLLOW', wide: true, cell: ({ follow }) => follow },
-    { head: 'RECOVERABLE', wide: true, cell: (one) => (openers(one).length > 0 ? 'yes' : 'no') },
+    { head: 'RECOVERABLE', wide: true, cell: (one) => (recoveryKeysOf(one).length > 0 ? 'yes' : 'no') },
   ];
   return renderTable(columns, items, wide);
 }
 
 /** Everything about a secret but its value. */
 export function secretDetails(secret: SecretView, paint: Paint, nowMs: number): string {
-  const waysOut = {
+  const advice = {
     ready: '',
     exposed: `: replace it with "n3xctl secret rotate ${secret.name}"`,
     locked: ': use "n3xctl secret unlock", or set it again',
@@ -37,12 +37,12 @@ export function secretDetails(secret: SecretView, paint: Paint, nowMs: number): 
   return renderFields([
     ['Name', secret.name],
     ['Version', `${secret.version}, set ${formatAge(secret.setAtMs, nowMs)} ago`],
-    ['State', stateText(secret, paint) + waysOut[secret.state]],
+    ['State', stateText(secret, paint) + advice[secret.state]],
     ['Follow', secret.follow],
     ['VMs', secret.vms.join(', ')],
     ['File on', hostsText(secret.hosts)],
     ['Readers', secret.readers.join(', ')],
-    ['Recoverable', openers(secret).length > 0 ? `yes, with ${openers(secret).join(' or ')}` : 'no'],
+    ['Recoverable', recoveryKeysOf(secret).length > 0 ? `yes, with ${recoveryKeysOf(secret).join(' or ')}` : 'no'],
   ]);
 }
 
@@ -52,7 +52,7 @@ export function exposedLine(count: number | undefined): string {
   return `it could read ${count} secret${count === 1 ? '' : 's'}: replace what "n3xctl secret exposed" lists\n`;
 }
 
-/** The keys that open a secret after the loss of all hosts. */
-function openers({ recoverable, backupTargets = [] }: SecretView): string[] {
+/** Names the keys that can decrypt a secret after the loss of all hosts. */
+function recoveryKeysOf({ recoverable, backupTargets = [] }: SecretView): string[] {
   return [...(recoverable ? ['the recovery key'] : []), ...backupTargets.map((name) => `the key of target ${name}`)];
 }

@@ -1,10 +1,13 @@
-/** Replaces names and addresses. The same one gets the same stand-in in all files of a support bundle or a report. */
+/**
+ * Anonymises support bundles and reports. It replaces each name or address by a stand-in such as `vm-3`, which is the
+ * same in all files.
+ */
 import { isIP } from 'node:net';
 import { isRecord } from '../sdk/client/answers.ts';
 
-/** Names that say nothing about their owner. */
+/** Names that are not replaced, because they reveal nothing about their owner. */
 const COMMON: ReadonlySet<string> = new Set(['default', 'n3x', 'root', 'localhost', 'socket', 'zone', 'true', 'false']);
-/** The kind of name in a field, if it is not the name of an object. */
+/** Maps a JSON field to the kind of name that it holds. The kind becomes the prefix of the stand-in. */
 const FIELDS: ReadonlyMap<string, string> = new Map(
   Object.entries({
     name: 'name',
@@ -22,8 +25,8 @@ const FIELDS: ReadonlyMap<string, string> = new Map(
   }),
 );
 const LABELS = /^(?:labels|ownLabels|requireLabels|groups)$/;
-/** Things that have a recognisable form. */
-const FORMS: readonly (readonly [kind: string, form: RegExp])[] = [
+/** Values that are recognised by a pattern, wherever they occur. */
+const PATTERNS: readonly (readonly [kind: string, form: RegExp])[] = [
   ['url', /\b(?:[a-z+]{2,16}:\/\/|(?:github|gitlab|sourcehut|path):)[^\s"'\\#]+/g],
   ['path', /\/home\/[\w.-]+/g],
   ['host', /(?<=\/dns[46]?\/)[\w.-]+/g],
@@ -36,10 +39,13 @@ const ADDRESS = /\b\d{1,3}(?:\.\d{1,3}){3}\b|(?<![\w:])[0-9a-f]{0,4}(?:::?[0-9a-
 export class StandIns {
   readonly #known = new Map<string, string>();
   readonly #counts = new Map<string, number>();
-  /** Maximum number of pieces of one name: its words and the signs between them. */
+  /** The maximum number of pieces in a known name. A piece is a word or one character between words. */
   #longest = 1;
 
-  /** Gives a name its stand-in, unless it has one. */
+  /**
+   * Returns the stand-in for a name, and creates it on first use. Common names and plain numbers are returned
+   * unchanged.
+   */
   add(kind: string, name: string): string {
     const known = COMMON.has(name) || /^\d*$/.test(name) ? name : this.#known.get(name);
     if (known !== undefined) return known;
@@ -73,21 +79,22 @@ export class StandIns {
     for (const [, path = ''] of text.matchAll(/\b(?:path:|file:\/\/)(\/[\w./-]+)/g)) this.add('path', path);
   }
 
-  /** A text with stand-ins. */
+  /** Returns the text with stand-ins in place of its names and addresses. */
   text(text: string): string {
-    // Marks keep the finished stand-ins from being replaced again.
+    // Enclose each inserted stand-in in NUL characters, so that it is not replaced again.
     let marked = text.replaceAll('\0', '');
-    for (const [kind, form] of FORMS) marked = marked.replaceAll(form, (found) => `\0${this.add(kind, found)}\0`);
+    for (const [kind, form] of PATTERNS) marked = marked.replaceAll(form, (found) => `\0${this.add(kind, found)}\0`);
     marked = marked.replaceAll(ADDRESS, (found) =>
       isIP(found) === 0 || /^(?:127\.|0\.0\.0\.0|::1$)/.test(found) ? found : `\0${this.add('ip', found)}\0`,
     );
     return marked
       .split('\0')
-      .map((part, at) => (at % 2 === 0 ? this.#names(part) : part))
+      .map((part, at) => (at % 2 === 0 ? this.#replaceNames(part) : part))
       .join('');
   }
 
-  #names(text: string): string {
+  /** Replaces the known names in a text. The longest match wins. */
+  #replaceNames(text: string): string {
     const all = pieces(text);
     let result = '';
     for (let at = 0; at < all.length; ) {
@@ -112,7 +119,7 @@ export class StandIns {
     return result;
   }
 
-  /** A JSON value with stand-ins. The names of fields stay, but keys of labels change. */
+  /** Returns a JSON value with stand-ins in its strings. Field names are kept, except for the keys of labels. */
   value(value: unknown, field = ''): unknown {
     if (typeof value === 'string') return this.#known.get(value) ?? this.text(value);
     if (Array.isArray(value)) return value.map((item) => this.value(item, field));

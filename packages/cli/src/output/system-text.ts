@@ -7,14 +7,14 @@ import { type Column, renderFields, renderTable } from './table.ts';
 
 type Generation = GenerationsView['items'][number];
 
-function standing({ running, booted, bootDefault }: Generation, paint: Paint): string {
+function statusCell({ running, booted, bootDefault }: Generation, paint: Paint): string {
   const words = [running && 'running', booted && 'booted', bootDefault && 'boot default'].filter(
     (word) => word !== false,
   );
   return words.length === 0 ? '-' : paint(running ? 'good' : 'busy', words.join(', '));
 }
 
-/** The generations of a host. Also names its running system if that is none of them. */
+/** The table of a host's NixOS generations. Also names its running or booted system if that is not one of them. */
 export function generationTable(answer: GenerationsView, paint: Paint, wide: boolean): string {
   const { host, items, running, booted } = answer;
   const columns: Column<Generation>[] = [
@@ -22,7 +22,7 @@ export function generationTable(answer: GenerationsView, paint: Paint, wide: boo
     { head: 'DATE', cell: ({ createdAtMs }) => formatTime(createdAtMs) },
     { head: 'VERSION', cell: ({ version }) => printable(version) },
     { head: 'KERNEL', cell: ({ kernel }) => printable(kernel ?? '-') },
-    { head: 'IS', cell: (one) => standing(one, paint) },
+    { head: 'IS', cell: (one) => statusCell(one, paint) },
     { head: 'PATH', wide: true, cell: ({ path }) => path },
   ];
   const strays = [
@@ -60,7 +60,7 @@ function findings(row: Row, paint: Paint): string[] {
   return [...items, ...problem];
 }
 
-/** Hosts and how they differ from what they should be. */
+/** The table of `host drift`: how each host differs from its intended system. */
 export function driftTable(rows: readonly Row[], paint: Paint, wide: boolean): string {
   const lines = rows.flatMap((row) => {
     const all = findings(row, paint);

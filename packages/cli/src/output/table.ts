@@ -12,7 +12,7 @@ export interface Column<T> {
   readonly wide?: boolean;
 }
 
-/** Columns that a text takes on a terminal. Only unusual text needs the tables of emoji, which are slow to load. */
+/** The width of a text on a terminal, in columns. Plain ASCII skips the emoji tables, which are slow to load. */
 function widthOf(text: string): number {
   return /^[ -~]*$/.test(text) ? text.length : stringWidth(text);
 }
@@ -31,7 +31,7 @@ function render(rows: readonly (readonly string[])[]): string {
   return measured.map((row) => `${row.map(pad).join(GAP).trimEnd()}\n`).join('');
 }
 
-/** A table with headings. Empty rows give only the headings. */
+/** Renders a table with headings. Without rows, it renders only the headings. */
 export function renderTable<T>(columns: readonly Column<T>[], rows: readonly T[], wide: boolean): string {
   const shown = columns.filter((column) => wide || column.wide !== true);
   return render([shown.map((column) => column.head), ...rows.map((row) => shown.map((column) => column.cell(row)))]);

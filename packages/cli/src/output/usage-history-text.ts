@@ -22,7 +22,7 @@ export interface Histories {
 interface Resource {
   readonly head: string;
   readonly metric: Metric;
-  /** The metric of which it is a share. */
+  /** If set, `metric` is shown as a fraction of this metric. */
   readonly per?: Metric;
   readonly format: (value: number) => string;
   readonly order?: UsageOrder;
@@ -49,6 +49,7 @@ const VM: readonly Resource[] = [
 const BARS = '▁▂▃▄▅▆▇█';
 const BARS_MAX = 31;
 
+/** A host, pool or VM with its history. */
 interface Subject {
   readonly name: string;
   readonly series: Series;
@@ -68,7 +69,7 @@ export function sortedHistories(items: readonly VmUsageHistory[], order: UsageOr
   return weighed.sort((a, b) => b.weight - a.weight || compare(a.item.name, b.item.name)).map(({ item }) => item);
 }
 
-/** The averages as bars from 0 to the highest of them. A gap is a dot. */
+/** Draws the averages as a sparkline, scaled from 0 to the highest. A dot marks a gap. */
 function bars(all: Curve): string {
   const size = Math.ceil(all.length / BARS_MAX);
   const means = Array.from(
@@ -124,7 +125,10 @@ function gapLine({ name, series }: Subject): string[] {
   return gaps.length === 0 ? [] : [`no figures of ${printable(name)} from ${firstFew(gaps, 3)}\n`];
 }
 
-/** The tables. `wide` lists every step. With `only`, a VM gets only the rows of that order, and no line of its gaps. */
+/**
+ * Renders the tables. `wide` lists every time step. With `only`, each VM gets only the rows of the resource that it is
+ * sorted by, and no line about gaps.
+ */
 export function historyTables({ hosts, pools, items }: Histories, wide: boolean, only?: UsageOrder): string {
   const groups = [
     ['HOST', hosts.map((series) => ({ name: series.name, series })), HOST],

@@ -31,8 +31,8 @@ export function sortedUsage(usage: Usage, order: UsageOrder, isReversed = false)
 
 const percent = (value: number): string => `${Math.round(value * 100)}%`;
 
-/** A right-aligned column. Its width does not change between updates. */
-function figure<T>(head: string, value: (row: T) => number | null, format: (value: number) => string): Column<T> {
+/** Creates a right-aligned numeric column. Its width does not change between updates. */
+function numberColumn<T>(head: string, value: (row: T) => number | null, format: (value: number) => string): Column<T> {
   const width = Math.max(head.length, 5);
   const text = (found: number | null): string => (found === null ? '-' : format(found));
   return { head: head.padStart(width), cell: (row) => text(value(row)).padStart(width) };
@@ -40,15 +40,15 @@ function figure<T>(head: string, value: (row: T) => number | null, format: (valu
 
 const HOST_COLUMNS: readonly Column<HostUsage>[] = [
   { head: 'HOST', cell: (host) => printable(host.name) },
-  figure('CPU', (host) => share(host.busyCpus, host.cpus), percent),
-  figure('CORES', (host) => host.cpus, String),
-  figure(
+  numberColumn('CPU', (host) => share(host.busyCpus, host.cpus), percent),
+  numberColumn('CORES', (host) => host.cpus, String),
+  numberColumn(
     'LOAD',
     (host) => host.load,
     (load) => load.toFixed(1),
   ),
-  figure('MEMORY', (host) => host.memoryBytes, formatBytes),
-  figure('OF', (host) => host.memoryTotalBytes, formatBytes),
+  numberColumn('MEMORY', (host) => host.memoryBytes, formatBytes),
+  numberColumn('OF', (host) => host.memoryTotalBytes, formatBytes),
 ];
 
 const TRAFFIC: readonly (readonly [string, keyof VmCounters])[] = [
@@ -60,18 +60,18 @@ const TRAFFIC: readonly (readonly [string, keyof VmCounters])[] = [
 const VM_COLUMNS: readonly Column<VmUsage>[] = [
   { head: 'VM', cell: (vm) => printable(vm.name) },
   { head: 'HOST', cell: (vm) => printable(vm.host) },
-  figure('CPU', (vm) => vm.perSecond.cpuSeconds, percent),
-  figure('VCPU', (vm) => vm.vcpu, String),
-  figure('MEMORY', (vm) => vm.memoryBytes, formatBytes),
-  figure('SIZE', (vm) => vm.memoryMib, formatMemory),
-  ...TRAFFIC.map(([head, counter]) => figure<VmUsage>(`${head}/S`, (vm) => vm.perSecond[counter], formatBytes)),
+  numberColumn('CPU', (vm) => vm.perSecond.cpuSeconds, percent),
+  numberColumn('VCPU', (vm) => vm.vcpu, String),
+  numberColumn('MEMORY', (vm) => vm.memoryBytes, formatBytes),
+  numberColumn('SIZE', (vm) => vm.memoryMib, formatMemory),
+  ...TRAFFIC.map(([head, counter]) => numberColumn<VmUsage>(`${head}/S`, (vm) => vm.perSecond[counter], formatBytes)),
   ...[
-    figure<VmUsage>(
+    numberColumn<VmUsage>(
       'CPU-TIME',
       (vm) => vm.total.cpuSeconds,
       (seconds) => `${Math.round(seconds)}s`,
     ),
-    ...TRAFFIC.map(([head, counter]) => figure<VmUsage>(head, (vm) => vm.total[counter], formatBytes)),
+    ...TRAFFIC.map(([head, counter]) => numberColumn<VmUsage>(head, (vm) => vm.total[counter], formatBytes)),
   ].map((column) => ({ ...column, wide: true })),
 ];
 
@@ -80,7 +80,7 @@ export function usageTables({ hosts, items }: Pick<Usage, 'hosts' | 'items'>, wi
   return `${hosts.length === 0 ? '' : `${renderTable(HOST_COLUMNS, hosts, wide)}\n`}${renderTable(VM_COLUMNS, items, wide)}`;
 }
 
-/** One line for each host without figures. */
+/** One line for each host that has not reported its usage. */
 export function unansweredLines({ unanswered }: Usage): string[] {
   return unanswered.map(({ host, message }) => printable(`no figures from ${host}: ${message}`));
 }

@@ -54,16 +54,16 @@ export const PHASE_TONES: Readonly<Record<VmView['phase'], Tone>> = {
   lost: 'bad',
 };
 
-/** Characters of a reason in a table; the whole is in `vm show` and with `-o wide`. */
+/** Maximum length of a reason in the table. `vm show` and `-o wide` show all of it. */
 const REASON_WIDTH = 72;
-/** More than any reason has. */
+/** The limit with `-o wide`, which is longer than any reason. */
 const REASON_LENGTH_MAX = 2048;
 
 function shorten(text: string, length: number): string {
   return text.length <= length ? text : `${text.slice(0, length - 1)}…`;
 }
 
-/** What it takes: as evaluated, else as asked for. */
+/** The VM's vCPUs and memory: from the evaluation of its configuration if there is one, or else from its spec. */
 function resources(vm: VmView): { vcpu: number; memoryMib: number } {
   return vm.status.evaluated ?? { vcpu: vm.spec.vcpu, memoryMib: vm.spec.memoryMib };
 }
@@ -83,7 +83,7 @@ function labelsText(labels: Readonly<Record<string, string>>): string {
     .join(', ');
 }
 
-/** Why it is in its phase; empty when there is nothing to explain. */
+/** Says why a VM is in its phase. Empty if there is nothing to explain. */
 export function reasonText(status: Pick<VmView['status'], 'reason' | 'message'>): string {
   const message = printable(status.message);
   if (status.reason === '') return message;
@@ -94,7 +94,7 @@ export function reasonText(status: Pick<VmView['status'], 'reason' | 'message'>)
 export function vmLine(vm: VmView, done: string): string {
   const where = vm.hostName === null ? '' : ` on ${vm.hostName}`;
   const ports = vm.ports.length === 0 || vm.hostName === null ? '' : `, ports ${portsText(vm)}`;
-  // After "stopped" it need not say again that it is stopped.
+  // Omit the phase if it would repeat `done`, as in "stopped (stopped)".
   const phase = vm.deleting ? 'being deleted' : vm.phase === done ? '' : vm.phase;
   const state = `${phase}${where}${ports}`.trim();
   const reason = vm.status.reason.toLowerCase() === done ? '' : vm.status.reason;
@@ -108,7 +108,7 @@ function hostText(vm: VmView): string {
   return vm.movingTo === undefined ? host : `${host} -> ${vm.movingTo}`;
 }
 
-/** Why it does not run, or else why its data is not protected; empty when all is well. */
+/** Says why a VM does not run properly, or else why its data is not protected. Empty if all is well. */
 function troubleText(vm: VmView): string {
   const { phase, status } = vm;
   const problem = phase === 'running' || phase === 'stopped' ? copyProblems(vm)[0] : undefined;
@@ -156,7 +156,7 @@ export function vmTable(vms: readonly VmView[], paint: Paint, nowMs: number, wid
   return renderTable(columns(vms, paint, nowMs, wide ? REASON_LENGTH_MAX : REASON_WIDTH), vms, wide);
 }
 
-/** Where a volume is, once it was made. */
+/** Describes a volume's pool and flags, and its uid and host once it has been created. */
 function volumePlace(vm: VmView, name: string): string {
   const volume = vm.volumes?.find((one) => one.name === name);
   if (volume === undefined) return '';
@@ -173,7 +173,10 @@ function builtFrom({ status }: VmView): (readonly [string, string])[] {
   return versions.length === 0 ? [] : [['Built from', printable(versions.join(', '))]];
 }
 
-/** An image-based guest has its keys on its disk, so only it can say which ones open it. */
+/**
+ * The field that lists the ssh keys. An image-based guest keeps its keys on its disk, so only the guest can confirm
+ * them.
+ */
 function loginFields({ spec: { source }, keyChange, guest }: ShownVm): (readonly [string, string])[] {
   if (source.kind === 'flake' || (source.sshKeys ?? keyChange) === undefined) return [];
   const keys = source.sshKeys === undefined ? 'none' : keysText(source.sshKeys);
@@ -241,10 +244,10 @@ function bootedText(status: VmView['status']): string | undefined {
   return status.bootedRunner === status.currentRunner ? 'the same' : status.bootedRunner;
 }
 
-/** The rules and wishes of its placement beyond its host and labels, as the flags that ask for them. */
+/** The fields for a VM's placement rules and preferences, other than its host and required labels. */
 function placementFields({ placement, priority, reserve, disposable }: VmView['spec']): [string, string | undefined][] {
   const { system, features, near, apart, limits, strategy, prefer, spread, pack, costWeight } = placement;
-  const company = (wishes: typeof spread) =>
+  const preferencesText = (wishes: typeof spread) =>
     wishes?.map(({ label, per, weight }) => `${label} per ${per}, weight ${weight}`).join('; ');
   return [
     ['System', placement.emulate === true ? `${system}, native or emulated` : system],
@@ -254,8 +257,8 @@ function placementFields({ placement, priority, reserve, disposable }: VmView['s
     ['At most', limits?.map(({ label, per, max }) => `${max} with ${label} per ${per}`).join('; ')],
     ['Strategy', strategy],
     ['Prefers', prefer?.map(({ label, weight }) => `${label}, weight ${weight}`).join('; ')],
-    ['Spread', company(spread)],
-    ['Pack', company(pack)],
+    ['Spread', preferencesText(spread)],
+    ['Pack', preferencesText(pack)],
     ['Cost weight', costWeight === undefined ? undefined : String(costWeight)],
     ['Priority', priority === undefined ? undefined : String(priority)],
     ['Reserves', reserve && 'its vCPUs and memory, also while it is stopped'],
@@ -263,7 +266,7 @@ function placementFields({ placement, priority, reserve, disposable }: VmView['s
   ];
 }
 
-/** What becomes of it once its host is lost. */
+/** Says what happens to a VM when its host is lost. */
 function failoverText(vm: VmView): string {
   const { failover, spec } = vm;
   if (spec.failover === 'stay') return 'stay: it waits for its host, and drains do not move it';
@@ -274,7 +277,7 @@ function failoverText(vm: VmView): string {
   return grace === 0 ? 'restart elsewhere' : `restart elsewhere, ${formatSpan(grace * 1000)} after its lease ends`;
 }
 
-/** The build that it should run, if it has had another one. */
+/** Describes the build that a VM should run. Undefined unless it has had an earlier build. */
 function buildText({ revision }: VmView): string | undefined {
   if (revision === undefined) return undefined;
   const { generation, state, restores, message } = revision;
@@ -282,7 +285,10 @@ function buildText({ revision }: VmView): string | undefined {
   return `generation ${generation}, ${state}${back}${message === undefined ? '' : `: ${printable(message)}`}`;
 }
 
-/** One VM. Without `wide` it should fit a screen: internals are left out, and so are details while all is well with them. */
+/**
+ * The details of one VM. Without `wide`, they should fit on a screen: internals are omitted, and so are details that
+ * show no problem.
+ */
 export function vmDetails(vm: ShownVm, paint: Paint, nowMs: number, wide: boolean): string {
   const { status, spec } = vm;
   const detail = (text: string | undefined, matters = false) => (wide || matters ? text : undefined);
@@ -351,7 +357,10 @@ export function vmDetails(vm: ShownVm, paint: Paint, nowMs: number, wide: boolea
   ]);
 }
 
-/** A user's flake chooses its own vsock id, or has none. */
+/**
+ * The row with the vsock id, if the VM has one. A user's flake chooses its own id, and other VMs get theirs from their
+ * allocation.
+ */
 function vsockRows({ spec, status, allocation }: VmView): [string, string][] {
   const cid = spec.source.kind === 'flake' ? status.evaluated?.guest?.vsockCid : allocation.cid;
   return cid === undefined ? [] : [['vsock CID', String(cid)]];

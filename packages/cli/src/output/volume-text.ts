@@ -8,7 +8,7 @@ import { formatMemory } from '../sdk/texts/memory.ts';
 import { mirrorState } from '../sdk/texts/mirror-text.ts';
 import { printable } from '../sdk/texts/printable.ts';
 import type { Paint, Tone } from '../terminal/terminal.ts';
-import { replacedText, replacedWays, replicaCell, replicaFields, scheduleText } from './replica-text.ts';
+import { replacedCommands, replacedText, replicaCell, replicaFields, scheduleText } from './replica-text.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
 
 const TONES: Readonly<Record<VolumeView['state'], Tone>> = {
@@ -20,7 +20,7 @@ const TONES: Readonly<Record<VolumeView['state'], Tone>> = {
   lost: 'bad',
 };
 
-/** Bytes on a disk: whole MiB, as sizes are. */
+/** Formats the space that a volume uses on disk, in whole MiB like sizes, or in KiB below 1 MiB. */
 export function usedText({ usedBytes }: VolumeView): string {
   return usedBytes === null
     ? '-'
@@ -84,12 +84,12 @@ export function volumeTable(volumes: readonly VolumeView[], paint: Paint, nowMs:
   return renderTable(columns(volumes, paint, nowMs), volumes, wide);
 }
 
-/** Where what it was copied from still is. */
+/** Says on which host the old copy of a moved volume remains. */
 function oldCopyText({ copiedFrom, vm }: VolumeView): string {
   return vm === null ? `on ${copiedFrom}` : `on ${copiedFrom}, until its VM has run with the new copy`;
 }
 
-/** The line about a volume that does not have its first data yet. */
+/** The field for a volume that is still being created or restored. */
 function fillingField({ restoring, standalone }: VolumeView): readonly [string, string | undefined] {
   if (restoring === undefined) return ['Restoring', undefined];
   const problem = restoring.problem === null ? '' : `: ${printable(restoring.problem)}`;
@@ -107,7 +107,7 @@ export function volumeDetails(volume: VolumeView, paint: Paint, nowMs: number): 
     ['VM', volume.vm ?? undefined],
     ['Former VM', volume.standalone ? undefined : (volume.formerVm ?? undefined)],
     ['Replaced', replaced && `by a ${replaced.by}: ${replacedText(replaced, nowMs)}`],
-    ...(replaced === undefined ? [] : replacedWays(replaced.uid, [replaced])),
+    ...(replaced === undefined ? [] : replacedCommands(replaced.uid, [replaced])),
     fillingField(volume),
     ['Host', volume.host ?? 'none'],
     ['There since', volume.since === null ? undefined : `index ${volume.since}`],

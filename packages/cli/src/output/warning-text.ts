@@ -1,4 +1,7 @@
-/** Copies of data, warnings and channels as text for people. */
+/**
+ * Warnings, notification channels, and the state of a VM's copies (the kinds in `COPY_KINDS`, such as backups) as text
+ * for people.
+ */
 import type { ChannelView } from '@n3x/core/api/notify-routes';
 import type { VmView } from '@n3x/core/api/schemas';
 import { COPY_KINDS, type CopyKind, isAhead } from '@n3x/core/model/volume/copies';
@@ -11,7 +14,7 @@ import { type Column, renderTable } from './table.ts';
 
 /** The age of a VM's newest copy of one kind, and what is wrong with it: `3h`, `2d,late`. */
 export function copyCell({ copies, backups }: VmView, kind: CopyKind, paint: Paint, nowMs: number): string {
-  // An older n3xd, and a list of the past, tell only the time of the last backup.
+  // An older n3xd, and `vm list --at`, report only the time of the last backup.
   const { atMs = kind === 'backup' ? backups?.good[0]?.atMs : undefined, isCurrent, state } = copies?.[kind] ?? {};
   if (atMs === undefined) return '-';
   const age = atMs === null ? 'none' : isCurrent ? 'current' : isAhead(atMs, nowMs) ? 'future' : formatAge(atMs, nowMs);

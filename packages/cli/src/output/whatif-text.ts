@@ -9,7 +9,7 @@ import { section } from './system-text.ts';
 import { type Column, renderTable } from './table.ts';
 
 /** Maximum number of VMs in one list without `-o wide`. */
-const SHOWN = 20;
+const SHOWN_VMS_MAX = 20;
 
 const COLUMNS: readonly Column<VmAnswer>[] = [
   { head: 'VM', cell: ({ name }) => name },
@@ -41,7 +41,10 @@ function basisText({ method, runs, violations, index, atMs }: WhatifAnswer, nowM
   return `${violations.length || 'None'} of ${runs} simulated runs broke a rule. ${state}${few}`;
 }
 
-/** The verdict, the VMs that do not run again, the others, the tight spots, and the assumptions. */
+/**
+ * Formats the answer: the verdict, the VMs that would not run again, the other VMs, what would be tight afterwards, and
+ * the assumptions.
+ */
 export function whatifText(
   condition: string,
   answer: WhatifAnswer,
@@ -54,7 +57,9 @@ export function whatifText(
     vms.flatMap((vm) => [`${vm.name} ${vm.message}${share(vm.runs)}`, `  remedy: ${vm.remedy}`]);
   const list = (lines: typeof table, ...outcomes: VmAnswer['outcome'][]): string[] => {
     const vms = answer.vms.filter(({ outcome }) => outcomes.includes(outcome));
-    return wide || vms.length <= SHOWN ? lines(vms) : [...lines(vms.slice(0, SHOWN)), 'and more: see -o wide'];
+    return wide || vms.length <= SHOWN_VMS_MAX
+      ? lines(vms)
+      : [...lines(vms.slice(0, SHOWN_VMS_MAX)), 'and more: see -o wide'];
   };
   return [
     `${paint(answer.ok ? 'good' : 'bad', printable(`If ${condition}, ${answer.summary}.`))}\n`,

@@ -1,6 +1,9 @@
-/** The shortest way to write an object. */
+/** Shortens an object by leaving out the fields that have their default values. */
 
-/** A copy without the fields that can be left out. `meansTheSame` judges each attempt. */
+/**
+ * Returns a copy in which every field that can be left out is undefined. It tries each field in turn, and
+ * `meansTheSame` decides whether the shortened object is still equivalent.
+ */
 export function withoutDefaults(object: object, meansTheSame: (short: object) => boolean): object {
   const short = structuredClone(object);
   const visit = (part: unknown): void => {

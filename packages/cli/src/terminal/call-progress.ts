@@ -1,15 +1,18 @@
-/** Says on a terminal what a call waits for, once that takes a while: it may wait long for a leader with a quorum. */
+/** Shows on a terminal what a slow API call is waiting for. A call may wait a long time for a leader with a quorum. */
 import { ERROR_CODES, type ErrorCode } from '@n3x/core/base/errors';
 import type { CallObserver } from '../sdk/client/api-client.ts';
 import type { Progress } from './progress.ts';
 import type { OutputStream } from './terminal.ts';
 
-/** How long, in ms, a call may take before anything is said of it. */
+/** How long, in ms, a call may take before its progress line appears. */
 const SILENT_MS = 1_500;
 
 const SILENT: CallObserver = { answered: () => undefined, lost: () => undefined, end: () => undefined };
 
-/** Begins to wait; says nothing where `stream` is no terminal or `quiet` is set. */
+/**
+ * Returns an observer that shows a progress line once the call is slow. It shows nothing if `stream` is not a terminal
+ * or `quiet` is set.
+ */
 export function showCallProgress(stream: OutputStream, quiet: boolean): CallObserver {
   if (quiet || stream.isTTY !== true) return SILENT;
   let text = 'waiting for n3xd to answer';
@@ -20,7 +23,7 @@ export function showCallProgress(stream: OutputStream, quiet: boolean): CallObse
     progress?.update(text);
   };
   const begin = async (): Promise<void> => {
-    // Most calls are over long before that: they need not load it.
+    // Imported lazily, because most calls finish before the progress line is due.
     const { startProgress } = await import('./progress.ts');
     if (isOver) return;
     progress = startProgress(stream, quiet);

@@ -15,10 +15,13 @@ export interface Progress {
 
 const SILENT: Progress = { update: () => undefined, stop: () => undefined };
 
-/** Streams that have a line. */
+/** The streams that currently show a progress line. */
 const inUse = new WeakSet<OutputStream>();
 
-/** Starts a progress line on `stream`; a silent one where that is no terminal, has a line already, or `quiet` is set. */
+/**
+ * Starts a progress line on `stream`. It draws nothing if `stream` is not a terminal or already shows one, or if
+ * `quiet` is set.
+ */
 export function startProgress(stream: OutputStream, quiet: boolean): Progress {
   if (quiet || stream.isTTY !== true || inUse.has(stream)) return SILENT;
   inUse.add(stream);

@@ -1,8 +1,11 @@
-/** What a command may write to and read from. The process's own in the program, others in tests. */
+/**
+ * The standard streams, environment and signals of a command. The program passes those of its process, and tests pass
+ * fakes.
+ */
 import type { Readable, Writable } from 'node:stream';
 import { styleText } from 'node:util';
 
-/** A stream of a terminal or of something else. */
+/** An output stream. The optional fields are present on a terminal. */
 export interface OutputStream extends Writable {
   readonly isTTY?: boolean;
   readonly columns?: number;
@@ -25,7 +28,7 @@ export interface Terminal {
   readonly startedAtMs: number;
   /** Aborts when the user interrupts. */
   readonly interrupted: AbortSignal;
-  /** Hands all signals that would end the process to `handler`, until the function it gives is called. */
+  /** Passes all signals that would end the process to `handler`, until the returned function is called. */
   readonly takeSignals?: (handler: (signal: NodeJS.Signals) => void) => () => void;
   /** For work that must clean up. Until disposal, the first signal of any kind only sets `interrupted`. */
   readonly delayExit?: () => Disposable;

@@ -1,4 +1,6 @@
-/** Carries out a plan. Whatever fails, the state has every object that is known to exist. */
+/**
+ * Carries out a planned change for OpenTofu. Whatever fails, tofu's state keeps every object that is known to exist.
+ */
 import { assert } from '@n3x/core/base/assert';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { Interrupted } from '../output/error-report.ts';
@@ -7,7 +9,7 @@ import { actualOf, hasNamesake, namesakeText, outputsOf } from './read.ts';
 import { type ResourceType, stateKey } from './resource-types.ts';
 import { fullName, type Task } from './resources/resource.ts';
 import { checked } from './values/check.ts';
-import { assumed, isKnown, type Values } from './values/paths.ts';
+import { fillUnknowns, isKnown, type Values } from './values/paths.ts';
 
 /** Deletes the object, unless it is gone already. */
 export async function destroy(type: ResourceType, task: Task): Promise<void> {
@@ -33,8 +35,8 @@ export async function apply(
   store: (state: unknown) => void,
 ): Promise<void> {
   // The plan has the old values under `ignore_changes`, and only the configuration has the write-only ones.
-  const hidden = type.shape.fields.filter(({ isWriteOnly }) => isWriteOnly).map(({ key }) => [key, config[key]]);
-  const settings = checked(type.schema, type.shape, { ...planned, ...Object.fromEntries(hidden) });
+  const writeOnly = type.shape.fields.filter(({ isWriteOnly }) => isWriteOnly).map(({ key }) => [key, config[key]]);
+  const settings = checked(type.schema, type.shape, { ...planned, ...Object.fromEntries(writeOnly) });
   assert(settings !== undefined, 'an apply knows all values');
   await asked.cluster.identify(planned['clusterId']);
   const isNew = asked.state['id'] === undefined;
@@ -49,13 +51,13 @@ export async function apply(
     throw error;
   });
   const storeOutputs = async (): Promise<void> => {
-    if (!isKnown(planned)) store(assumed(planned, await outputsOf(type, { ...task, id })));
+    if (!isKnown(planned)) store(fillUnknowns(planned, await outputsOf(type, { ...task, id })));
   };
-  store(assumed(planned, { id }));
+  store(fillUnknowns(planned, { id }));
   await storeOutputs();
   if (finish === undefined) return;
   await finish().catch((error) => {
-    // After an error, tofu would replace the new object.
+    // An interrupted wait is only a warning. After an error, tofu would taint the new object and replace it.
     if (!(error instanceof Interrupted)) throw error;
     task.warn(`${error.message}: ${error.hint}`);
   });

@@ -1,4 +1,7 @@
-/** tofu deletes the old object of a replacement first. So a typo in a name that the new one needs must fail the plan. */
+/**
+ * Checks, while a replacement is planned, that the objects which the new one refers to exist. tofu deletes the old
+ * object first, so a typo in such a name must already fail the plan.
+ */
 
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { catalogueEntry } from '@n3x/core/model/image/image-catalogue';
@@ -14,11 +17,12 @@ function refusal({ id }: Task, code: N3xError['code'], why: string): N3xError {
   return new N3xError(code, `${id} is not replaced, because ${why}`);
 }
 
-async function need(task: Task, kind: keyof typeof READS, name: string): Promise<void> {
+/** Rejects unless the named object is usable, or this run plans to create it. */
+async function requireObject(task: Task, kind: keyof typeof READS, name: string): Promise<void> {
   if (task.cluster.coming.has(stateKey({ kind }, namesOf(name)))) return;
   const found = await task.cluster.context.call(READS[kind], { params: { name } }).catch((error): undefined => {
     const code = error instanceof N3xError ? error.code : undefined;
-    // A caller may use what it cannot read.
+    // A caller may be allowed to use an object that it cannot read.
     if (code === ERROR_CODES.forbidden) return;
     if (code !== ERROR_CODES.notFound) throw error;
     throw refusal(
@@ -31,8 +35,11 @@ async function need(task: Task, kind: keyof typeof READS, name: string): Promise
     throw refusal(task, ERROR_CODES.refused, `image ${name} cannot be used: see \`n3xctl image show ${name}\``);
 }
 
-/** Its holder may belong to this run and be about to go. But tofu keeps no order between the two. */
-async function needFreeName(type: ResourceType, task: Task, id: string): Promise<void> {
+/**
+ * Rejects if another object has the new name. That object may be deleted in the same run, but tofu does not order the
+ * two operations.
+ */
+async function requireFreeName(type: ResourceType, task: Task, id: string): Promise<void> {
   if (id === task.id || (await type.find({ ...task, id, state: {} })) === undefined) return;
   throw refusal(
     task,
@@ -41,8 +48,10 @@ async function needFreeName(type: ResourceType, task: Task, id: string): Promise
   );
 }
 
-/** The cluster fetches an entry of the catalogue on demand. */
-function needEntry(task: Task, ref: string): void {
+/**
+ * Throws unless the catalogue has this entry. The image need not exist yet, because the cluster fetches it on demand.
+ */
+function requireCatalogueEntry(task: Task, ref: string): void {
   if (catalogueEntry(ref) !== undefined) return;
   throw refusal(task, ERROR_CODES.notFound, `the catalogue has no image ${ref}: see \`n3xctl image list --catalogue\``);
 }
@@ -51,14 +60,14 @@ function needEntry(task: Task, ref: string): void {
 export async function checkNeeds(type: ResourceType, task: Task, config: Values): Promise<void> {
   const { project = DEFAULT_PROJECT, name: own } = config;
   if (typeof project !== 'string') return;
-  if (project !== DEFAULT_PROJECT) await need(task, 'project', project);
-  if (typeof own === 'string') await needFreeName(type, task, qualifiedName(project, own));
+  if (project !== DEFAULT_PROJECT) await requireObject(task, 'project', project);
+  if (typeof own === 'string') await requireFreeName(type, task, qualifiedName(project, own));
   for (const [pattern, kind] of Object.entries(type.needs ?? {})) {
     for (const path of pathsLike(pattern.split('.'), config, config)) {
       const name = valueAt(config, path);
       if (typeof name !== 'string') continue;
-      if (kind === 'image' && isCatalogueRef(name)) needEntry(task, name);
-      else await need(task, kind, kind === 'network' ? name : qualifiedName(project, name));
+      if (kind === 'image' && isCatalogueRef(name)) requireCatalogueEntry(task, name);
+      else await requireObject(task, kind, kind === 'network' ? name : qualifiedName(project, name));
     }
   }
 }

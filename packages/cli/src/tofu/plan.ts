@@ -1,4 +1,4 @@
-/** Plans a change. The planned state is the configuration itself, so an apply can always keep to it. */
+/** Plans a change for OpenTofu. The planned state is the configuration itself, so an apply can always match it. */
 import { isDeepStrictEqual } from 'node:util';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { checkNeeds } from './needs.ts';
@@ -8,7 +8,7 @@ import { fullName, type Named, showNotes, type Task } from './resources/resource
 import { checked } from './values/check.ts';
 import { toTofu } from './values/convert.ts';
 import { alike } from './values/drift.ts';
-import { assumed, isKnown, type Path, pathsLike, UNKNOWN, type Values, valueAt } from './values/paths.ts';
+import { fillUnknowns, isKnown, type Path, pathsLike, UNKNOWN, type Values, valueAt } from './values/paths.ts';
 
 /** What tofu shows. */
 export interface Plan {
@@ -18,6 +18,7 @@ export interface Plan {
   readonly replacing: readonly Path[];
 }
 
+/** Returns `config` plus the computed attributes, whose values come from `of`. */
 function withComputed({ shape }: ResourceType, config: Values, of: (key: string) => unknown): Values {
   const computed = shape.fields.filter(({ use }) => use === 'computed');
   return { ...config, ...Object.fromEntries(computed.map(({ key }) => [key, of(key)])) };
@@ -27,13 +28,16 @@ function differs(path: Path, a: unknown, b: unknown): boolean {
   return !alike(valueAt(a, path), valueAt(b, path));
 }
 
-/** The paths like `patterns` at which the configuration differs from the state. */
+/** Returns the paths that match `patterns` and at which the configuration differs from the state. */
 function editedPaths(patterns: readonly string[], { state }: Task, config: Values): Path[] {
   const paths = patterns.flatMap((pattern) => pathsLike(pattern.split('.'), state, config));
   return paths.filter((path) => differs(path, state, config));
 }
 
-/** The fixed attributes that change, or may change. Another spelling is no change. */
+/**
+ * Returns the immutable attributes that change, or may change. A different spelling of the same value does not count.
+ * `likely` is the configuration with its unknown values taken from the state.
+ */
 async function changedFixed(type: ResourceType, task: Task, config: Values, likely?: Named): Promise<Path[]> {
   const edited = editedPaths(type.fixed, task, config);
   const actual = edited.length === 0 ? undefined : await type.find(task);
@@ -42,9 +46,9 @@ async function changedFixed(type: ResourceType, task: Task, config: Values, like
   return edited.filter((path) => valueAt(config, path) === UNKNOWN || differs(path, expected, actual));
 }
 
-/** The attributes that force a replacement. It warns of the consequences of the change. */
+/** Returns the attributes that force a replacement, and warns of the consequences of the change. */
 async function replacingOf(type: ResourceType, task: Task, config: Values): Promise<Path[]> {
-  const likely = settingsIn(type, assumed(config, task.state));
+  const likely = settingsIn(type, fillUnknowns(config, task.state));
   const paths = await changedFixed(type, task, config, likely);
   if (likely === undefined || !paths.every((path) => isKnown(valueAt(config, path)))) return paths;
   if (paths.length > 0 && fullName(likely) !== task.id) return paths;
@@ -54,7 +58,7 @@ async function replacingOf(type: ResourceType, task: Task, config: Values): Prom
     task.warn(`${type.kind} ${task.id} is replaced, because an update would be refused: ${notes[0]}`);
     return paths;
   }
-  // A refusal is no error yet, because other resources of this run may remove its cause.
+  // A refusal is only a warning at this stage, because other resources of this run may remove its cause.
   showNotes(task, `${type.kind} ${task.id}${isRefused ? ' would be refused now' : ''}`, preview);
   return [];
 }
@@ -62,7 +66,7 @@ async function replacingOf(type: ResourceType, task: Task, config: Values): Prom
 /** Rejects settings that n3xd tolerates in a stored VM or set but refuses in a new one, such as broken user-data. */
 async function checkAsNew(type: ResourceType, task: Task, config: Values): Promise<void> {
   if (type.kind !== 'vm' && type.kind !== 'vmset') return;
-  const likely = settingsIn(type, assumed(config, task.state));
+  const likely = settingsIn(type, fillUnknowns(config, task.state));
   if (likely === undefined) return;
   const unused = { ...likely, name: 'tofu-replacement' };
   await type.preview?.({ ...task, id: fullName(unused), state: {} }, unused).catch((error: unknown) => {
@@ -73,19 +77,22 @@ async function checkAsNew(type: ResourceType, task: Task, config: Values): Promi
   });
 }
 
-/** Rejects unless the old object of a replacement may go. */
+/** Rejects unless it is safe to delete the old object of a replacement. */
 async function checkReplacement(type: ResourceType, task: Task, config: Values): Promise<void> {
-  // tofu gives a deletion only the old state.
+  // tofu passes only the old state to a deletion, so the old `delete_data` would apply.
   if (task.state['deleteData'] === true && config['deleteData'] !== true) {
-    const wayOut = 'apply the change of delete_data alone first, after `tofu untaint` if it is tainted';
-    throw new N3xError(ERROR_CODES.refused, `this replacement would still delete the data of ${task.id}: ${wayOut}`);
+    const hint = 'apply the change of delete_data alone first, after `tofu untaint` if it is tainted';
+    throw new N3xError(ERROR_CODES.refused, `this replacement would still delete the data of ${task.id}: ${hint}`);
   }
   await checkNeeds(type, task, config);
   await checkAsNew(type, task, config);
   await type.checkDelete?.(task);
 }
 
-/** After a taint, `-replace` or `replace_triggered_by`, tofu asks only about a creation. It deletes the old object first. */
+/**
+ * Checks a creation, and also checks it as a replacement if the state has an object of this name. After a taint,
+ * `-replace` or `replace_triggered_by`, tofu plans only a creation, but deletes the old object first.
+ */
 async function checkCreation(type: ResourceType, task: Task, config: Values): Promise<void> {
   type.checkNew?.(config);
   const state = task.cluster.states.get(stateKey(type, config));
@@ -95,7 +102,10 @@ async function checkCreation(type: ResourceType, task: Task, config: Values): Pr
     await checkReplacement(type, old, config);
 }
 
-/** Plans the way from the state to `config`, which is undefined for a deletion. Rejects if there is no safe way. */
+/**
+ * Plans the change from the state to `config`, which is undefined for a deletion. Rejects if the change cannot be made
+ * safely.
+ */
 export async function plan(type: ResourceType, task: Task, config: Values | undefined): Promise<Plan> {
   const { cluster, state } = task;
   if (config !== undefined) checked(type.schema, type.shape, config);

@@ -1,4 +1,6 @@
-/** The calls of tofu. The numbers of their fields come from OpenTofu's `tfplugin6.9.proto`. */
+/**
+ * The OpenTofu provider: handles the gRPC calls of tofu. The field numbers come from OpenTofu's `tfplugin6.9.proto`.
+ */
 import { setMaxListeners } from 'node:events';
 import { assert } from '@n3x/core/base/assert';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -26,7 +28,7 @@ import { fromTofu } from './values/convert.ts';
 import type { Values } from './values/paths.ts';
 import { fieldsOf, type ObjectShape } from './values/shape.ts';
 
-/** The block `provider "n3x"`. It takes no key, because a plan file would have that. */
+/** The block `provider "n3x"`. It accepts no API key, because tofu would store the key in plan files. */
 const settingsSchema = z.strictObject({
   context: z.string().min(1).optional(),
   socket: z.string().min(1).optional(),
@@ -47,7 +49,7 @@ interface Call {
   /** The values in a field of the request. */
   values(field: number): Values | undefined;
   task(state: Values | undefined): Task;
-  /** Puts a state into the first field of the answer. It stays there after an error. */
+  /** Sets the new state, which is field 1 of the answer. It is sent even if the call fails later. */
   store(state: unknown): void;
 }
 
@@ -108,7 +110,7 @@ export class Provider {
 
   constructor(command: Context) {
     this.#command = command;
-    // Each wait listens, and tofu's -parallelism limits their number.
+    // Each wait adds a listener to the signal. tofu's -parallelism limits their number.
     setMaxListeners(0, this.#stopped.signal);
   }
 
@@ -159,13 +161,16 @@ export class Provider {
     }
   }
 
-  /** Errors and warnings of `work` go into the field `diagnostics` of its answer. */
+  /**
+   * Wraps the handler of a call about one resource as a gRPC method. `diagnostics` is the number of the answer's field
+   * for errors and warnings.
+   */
   #method(work: (call: Call) => Promise<Message | undefined>, { diagnostics }: { diagnostics: number }): Method {
     return async (request) => {
       const type = RESOURCE_TYPES.get(request.text(1));
       assert(type !== undefined, 'tofu asks only about the types of the schema');
       const { shape } = type;
-      const said: Message[] = [];
+      const reports: Message[] = [];
       const states: unknown[] = [];
       const answer = await work({
         type,
@@ -179,13 +184,17 @@ export class Provider {
             cluster,
             id: String(state['id'] ?? ''),
             state,
-            warn: (text, code) => said.push(warningMessage(text, code)),
+            warn: (text, code) => reports.push(warningMessage(text, code)),
           };
         },
       }).catch((error): undefined => {
-        said.push(errorMessage(error, error instanceof WrongAttribute ? pathMessage(shape, error.path) : undefined));
+        reports.push(errorMessage(error, error instanceof WrongAttribute ? pathMessage(shape, error.path) : undefined));
       });
-      return { ...(states.length > 0 && { 1: valuesMessage(shape, states.at(-1)) }), ...answer, [diagnostics]: said };
+      return {
+        ...(states.length > 0 && { 1: valuesMessage(shape, states.at(-1)) }),
+        ...answer,
+        [diagnostics]: reports,
+      };
     };
   }
 }

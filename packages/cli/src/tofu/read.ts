@@ -1,4 +1,7 @@
-/** Refreshes and imports. The state has the user's spelling of everything that has not drifted. */
+/**
+ * Refreshes and imports resources. The new state keeps the user's spelling of everything that has not drifted. A
+ * namesake is a different object that has since taken the name of the one in the state.
+ */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { withoutDefaults } from '../output/without-defaults.ts';
@@ -23,7 +26,10 @@ export async function outputsOf(type: ResourceType, task: Task): Promise<Values>
   return { id: task.id, uid: await type.uid?.(task), ...(await type.outputs?.read(task)) };
 }
 
-/** The object as it is; undefined only if it is certainly gone. */
+/**
+ * Reads the object's actual settings. Returns undefined only if it is certainly gone, and rejects if the caller may not
+ * see such objects.
+ */
 export async function actualOf(type: ResourceType, task: Task): Promise<Named | undefined> {
   const actual = await type.find(task);
   if (actual !== undefined) return actual;
@@ -32,8 +38,8 @@ export async function actualOf(type: ResourceType, task: Task): Promise<Named | 
   return undefined;
 }
 
-/** The settings as a user would write them. Only the defaults of a new object are left out. */
-function shortest(type: ResourceType, actual: Named): object {
+/** Returns the settings as a user would write them, without the values that are defaults for a new object. */
+function minimalSettings(type: ResourceType, actual: Named): object {
   return withoutDefaults(actual, (short) => {
     const settings = settingsIn(type, short);
     if (settings === undefined) return false;
@@ -42,7 +48,7 @@ function shortest(type: ResourceType, actual: Named): object {
   });
 }
 
-/** The new state; undefined if the object is gone. */
+/** Refreshes a resource, and returns its new state. Undefined if the object is gone. */
 export async function read(type: ResourceType, task: Task): Promise<Values | undefined> {
   const { cluster, state } = task;
   const clusterId = await cluster.identify(state['clusterId']);
@@ -53,7 +59,7 @@ export async function read(type: ResourceType, task: Task): Promise<Values | und
     return undefined;
   }
   const settings = settingsIn(type, state);
-  const values = settings ? withDrift(state, type.expected(settings, actual), actual) : shortest(type, actual);
+  const values = settings ? withDrift(state, type.expected(settings, actual), actual) : minimalSettings(type, actual);
   const outputs = await outputsOf(type, task);
   return { ...Object(values), clusterId, ...outputs, uid: state['uid'] ?? outputs['uid'] };
 }

@@ -1,4 +1,4 @@
-/** Gets a link into a browser: on this computer, or through `ssh -L` on another one. */
+/** Opens a link in a browser on this computer, or explains how to reach it from another one with `ssh -L`. */
 import { spawn } from 'node:child_process';
 import { hostname } from 'node:os';
 import type { Terminal } from '../terminal/terminal.ts';

@@ -1,4 +1,4 @@
-/** Opens a console, a screen or an upload at n3xd, for a WebSocket of the page. */
+/** Opens the n3xd side (the "far end") of a WebSocket from the web UI: a console, a screen or an upload. */
 import { ROUTES } from '@n3x/core/api/routes';
 import type { Bridged, FarEnd, Filter } from '@n3x/serve/bridge';
 import type { ApiClient } from '../sdk/client/api-client.ts';
@@ -6,7 +6,8 @@ import { throwIfRevoked } from '../sdk/client/revocation.ts';
 import { readOnlyError } from './rules.ts';
 import { viewOnly } from './view-only.ts';
 
-function withoutInput(operation: Bridged): Filter {
+/** Returns the filter that blocks the user's input in read-only mode. Throws for an upload. */
+function readOnlyFilter(operation: Bridged): Filter {
   if (operation === 'openVmScreen') return viewOnly();
   if (operation === 'openVmConsole') return () => Buffer.alloc(0);
   throw readOnlyError();
@@ -19,7 +20,7 @@ export async function openFarEnd(
   signal: AbortSignal,
 ): Promise<FarEnd> {
   const { answer, access } = ROUTES[operation];
-  const filter = readOnly ? withoutInput(operation) : undefined;
+  const filter = readOnly ? readOnlyFilter(operation) : undefined;
   const options = { params: { name }, signal };
   const { stream, headers } = await client.upgrade(operation, answer.protocol, options);
   const explainEnd = () => throwIfRevoked(client, { action: `${access.resource}.${access.verb}`, name });

@@ -1,4 +1,4 @@
-/** Passes one request of the page on to n3xd. No header of the browser goes with it. */
+/** Proxies one request of the web UI to n3xd. The browser's headers are not passed on. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { pipeline } from 'node:stream/promises';
 import { DEFAULT_TIMEOUT_MS, TIMEOUT_HEADER } from '@n3x/core/api/schemas';
@@ -22,7 +22,10 @@ export async function readBody(request: IncomingMessage, bytesMax: number): Prom
   return Buffer.concat(chunks).toString('utf8');
 }
 
-/** Streams the answer at the browser's speed. The request to n3xd ends when the browser leaves. */
+/**
+ * Sends the request to n3xd, and streams the answer back at the browser's speed. The request is aborted when the
+ * browser disconnects.
+ */
 export async function forward(
   { client, timeoutMs = DEFAULT_TIMEOUT_MS }: { readonly client: ApiClient; readonly timeoutMs?: number | undefined },
   path: string,
@@ -36,7 +39,7 @@ export async function forward(
   const limitMs = askedMs > 0 ? Math.min(askedMs, TIMEOUT_MS_MAX) : timeoutMs;
   const answer = await client.request(
     { method: request.method ?? 'GET', path, ...(body === '' ? {} : { body }) },
-    // Long work stays with one host. Short attempts would start it again and again.
+    // Pin a long request to one host. Short attempts on several hosts would restart its work again and again.
     { deadline: new Deadline(limitMs), signal: gone.signal, pinned: limitMs > DEFAULT_TIMEOUT_MS },
   );
   response.writeHead(answer.status, { 'content-type': answer.headers['content-type'] ?? 'application/octet-stream' });

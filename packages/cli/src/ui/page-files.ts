@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { BUILT, type PageFiles, ROOT, readPage } from '@n3x/serve/built-files';
 
-/** Only a clone has it. */
+/** The script that bundles the page. It exists only in a Git clone of n3x. */
 const BUNDLER = join(ROOT, 'scripts/page.ts');
 const BUNDLER_LIMITS = { maxBuffer: 16 * 1024 * 1024, timeout: 120_000 };
 

@@ -1,9 +1,8 @@
-/** The pages that `ui` can start with. */
+/** The pages of the web UI that `n3xctl ui` can open first. */
 import { nearest } from '@n3x/core/base/near-miss';
 import { UsageError } from '../sdk/errors/usage-error.ts';
 import { vmNameIn } from '../sdk/requests/project-name.ts';
 
-/** Their names. */
 export const PAGES = [
   'cluster',
   'vms',
@@ -25,6 +24,7 @@ export const PAGES = [
   'audit',
   'settings',
 ];
+/** The pages that also exist for a single object, as in `vms/NAME`. */
 const WITH_NAMES = ['vms', 'hosts', 'rollouts', 'follows'];
 
 /** The path for `vms`, `/vms/web` or `vm/web`. Throws `UsageError`. */

@@ -4,8 +4,10 @@ import type { Socket } from 'node:net';
 
 const TABLES = ['/proc/net/tcp', '/proc/net/tcp6'];
 
-/** The end of 127.0.0.1:PORT in Linux's tables. An IPv4 address within IPv6 ends the same way. */
-function written(port = 0): string {
+/**
+ * Formats 127.0.0.1:PORT as in /proc/net/tcp. An IPv4-mapped address in /proc/net/tcp6 ends with the same characters.
+ */
+function procAddress(port = 0): string {
   return `0100007F:${port.toString(16).toUpperCase().padStart(4, '0')}`;
 }
 
@@ -14,7 +16,7 @@ export function peerUid(tables: string, ends: Pick<Socket, 'localPort' | 'remote
   for (const line of tables.split('\n')) {
     const [, from, to, state, , , , uid] = line.trim().split(/\s+/);
     // State 01 is an established connection. Closed ones have no owner.
-    if (state === '01' && from?.endsWith(written(ends.remotePort)) && to?.endsWith(written(ends.localPort))) {
+    if (state === '01' && from?.endsWith(procAddress(ends.remotePort)) && to?.endsWith(procAddress(ends.localPort))) {
       return Number(uid);
     }
   }

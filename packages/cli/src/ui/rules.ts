@@ -8,7 +8,10 @@ import { N3xError } from '@n3x/core/base/errors';
 /** Any port is fine, because `ssh -L` may use another one on the browser's side. */
 const LOOPBACK = /^(127\.0\.0\.1|localhost|\[::1\])(:\d{1,5})?$/;
 
-/** Throws `N3X_FORBIDDEN` for a name that an attacker's DNS could control, and for a page of another origin. */
+/**
+ * Throws `N3X_FORBIDDEN` if the `Host` header is not a loopback name (DNS rebinding), or if the request comes from a
+ * page of another origin.
+ */
 export function refuseForeign({ host = '', origin }: IncomingHttpHeaders): void {
   if (!LOOPBACK.test(host)) throw new N3xError('N3X_FORBIDDEN', 'open the web UI as 127.0.0.1 or localhost');
   if (origin !== undefined && origin !== `http://${host}`) {

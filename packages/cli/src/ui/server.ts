@@ -5,8 +5,8 @@ import type { Duplex } from 'node:stream';
 import { HTTP_STATUS } from '@n3x/core/api/schemas';
 import { type ErrorBody, N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
-import { bridge, bridgedAt, tokenOf, type Way } from '@n3x/serve/bridge';
-import { protect, type Site, send } from '@n3x/serve/site';
+import { bridge, bridgedAt, type FarEndOpener, tokenOf } from '@n3x/serve/bridge';
+import { type Site, send, setSecurityHeaders } from '@n3x/serve/site';
 import { isRecord } from '../sdk/client/answers.ts';
 import type { ApiClient } from '../sdk/client/api-client.ts';
 import { ConnectionError } from '../sdk/errors/connection-error.ts';
@@ -24,7 +24,7 @@ const REQUEST_MS = 30_000;
 
 /** Everything that the server needs. */
 export interface UiOptions {
-  /** 0 takes a free one. */
+  /** 0 chooses a free port. */
   readonly port: number;
   readonly client: ApiClient;
   readonly site: Site;
@@ -42,13 +42,17 @@ export interface UiServer {
   close(): Promise<void>;
 }
 
-/** The URL of a request. Throws if the request comes from elsewhere. */
+/** Parses the URL of a request. Throws if the request has a foreign host or origin. */
 function urlOf({ headers, url = '' }: IncomingMessage): URL {
   refuseForeign(headers);
   if (!url.startsWith('/')) throw new N3xError('N3X_INVALID', 'the path must start with /');
   return new URL(`http://localhost${url}`);
 }
 
+/**
+ * Returns the session token. A POST redeems the code of a link for a new token, and any other method checks an existing
+ * one.
+ */
 async function sessionOf(sessions: Sessions, request: IncomingMessage): Promise<string> {
   if (request.method !== 'POST') return sessions.require(request.headers[SESSION_HEADER]);
   const body = parseJson(await readBody(request, LOGIN_BYTES_MAX));
@@ -59,7 +63,7 @@ async function sessionOf(sessions: Sessions, request: IncomingMessage): Promise<
 async function answer(options: UiOptions, request: IncomingMessage, response: ServerResponse): Promise<void> {
   const { sessions, site, about } = options;
   const { method = '' } = request;
-  protect(response);
+  setSecurityHeaders(response);
   const { pathname, search } = urlOf(request);
   if (pathname === '/session') {
     const token = await sessionOf(sessions, request);
@@ -73,8 +77,10 @@ async function answer(options: UiOptions, request: IncomingMessage, response: Se
   await site.answer(pathname, request, response);
 }
 
-/** The way to the console, screen or upload that an upgrade asks for. */
-function wayOf({ sessions, client, about }: UiOptions, request: IncomingMessage): Way {
+/**
+ * Checks the session of a WebSocket upgrade, and returns how to open the console, screen or upload that it asks for.
+ */
+function upgradeTargetOf({ sessions, client, about }: UiOptions, request: IncomingMessage): FarEndOpener {
   const { pathname } = urlOf(request);
   sessions.require(tokenOf(request));
   const asked = { operation: bridgedAt(pathname), name: segmentsOf(pathname)[3] ?? '', readOnly: about.readOnly };
@@ -96,7 +102,7 @@ export async function serve(options: UiOptions): Promise<UiServer> {
     socket.on('error', () => socket.destroy());
     upgraded.add(socket.once('close', () => upgraded.delete(socket)));
     try {
-      bridge(request, socket, head, wayOf(options, request));
+      bridge(request, socket, head, upgradeTargetOf(options, request));
     } catch (error) {
       const status = HTTP_STATUS[failureOf(error).code];
       socket.end(`HTTP/1.1 ${status} Refused\r\nconnection: close\r\n\r\n`, () => socket.destroy());
@@ -115,7 +121,7 @@ export async function serve(options: UiOptions): Promise<UiServer> {
   };
 }
 
-/** Any error with a stable code. */
+/** Converts any error into an error body with a stable code. */
 function failureOf(error: unknown): ErrorBody {
   if (error instanceof N3xError) return error.toBody();
   const message = error instanceof Error ? error.message : String(error);

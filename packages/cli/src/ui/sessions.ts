@@ -9,7 +9,7 @@ import { N3xError } from '@n3x/core/base/errors';
 export const CODE_MS = { printed: 15 * 60_000, launched: 60_000 } as const;
 /** Maximum number of codes, and of tokens. A further one replaces the oldest. */
 const KEPT_MAX = 64;
-const WAY_OUT = 'for a new link, press Enter where "n3xctl ui" runs, or start it again';
+const NEW_LINK_HINT = 'for a new link, press Enter where "n3xctl ui" runs, or start it again';
 
 type Use = keyof typeof CODE_MS;
 
@@ -18,7 +18,8 @@ function digest(secret: string): string {
   return createHash('sha256').update(secret).digest('hex');
 }
 
-function draw<T>(kept: Map<string, T>, value: T): string {
+/** Generates a random secret, and stores `value` under its digest. A full map first loses its oldest entry. */
+function issueSecret<T>(kept: Map<string, T>, value: T): string {
   const secret = randomBytes(16).toString('hex');
   const [oldest = ''] = kept.keys();
   if (kept.size === KEPT_MAX) kept.delete(oldest);
@@ -38,14 +39,14 @@ export class Sessions {
 
   /** A code for one link. */
   newCode(use: Use): string {
-    return draw(this.#codes, { use, untilMs: this.#nowMs() + CODE_MS[use] });
+    return issueSecret(this.#codes, { use, untilMs: this.#nowMs() + CODE_MS[use] });
   }
 
-  /** Exchanges a code for a token. Another user can neither use a launched code nor spoil it. */
+  /** Exchanges a code for a token. Another OS user can neither redeem a launched code nor use it up. */
   redeem(code: string, isOwnUser: () => boolean): string {
     const found = this.#codes.get(digest(code));
     if (found === undefined || found.untilMs <= this.#nowMs()) {
-      throw new N3xError('N3X_UNAUTHENTICATED', `this link was used already, or has expired: ${WAY_OUT}`);
+      throw new N3xError('N3X_UNAUTHENTICATED', `this link was used already, or has expired: ${NEW_LINK_HINT}`);
     }
     if (found.use === 'launched' && !isOwnUser()) {
       throw new N3xError(
@@ -54,12 +55,12 @@ export class Sessions {
       );
     }
     this.#codes.delete(digest(code));
-    return draw(this.#tokens, true);
+    return issueSecret(this.#tokens, true);
   }
 
   /** Returns the token if it is valid. */
   require(token: unknown): string {
     if (typeof token === 'string' && this.#tokens.has(digest(token))) return token;
-    throw new N3xError('N3X_UNAUTHENTICATED', `this browser has no session: ${WAY_OUT}`);
+    throw new N3xError('N3X_UNAUTHENTICATED', `this browser has no session: ${NEW_LINK_HINT}`);
   }
 }

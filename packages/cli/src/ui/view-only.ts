@@ -1,4 +1,7 @@
-/** A read-only screen. A VNC viewer must ask for each picture, so only a part of its messages can be dropped. */
+/**
+ * Makes a VNC connection read-only by dropping the viewer's key, pointer and clipboard messages. The other messages
+ * must pass, because a viewer has to request each update.
+ */
 
 /** Version 3.8, no password, and a shared screen: the other choice would disconnect all other viewers. */
 const HANDSHAKE = Buffer.from('RFB 003.008\n\x01\x01');
@@ -34,8 +37,8 @@ function lengthOf(bytes: Buffer): number {
 }
 
 /**
- * A filter for one connection. It takes the viewer's bytes, and returns those that the VM may get. Undefined means
- * that it cannot follow the viewer, and that the connection must end.
+ * Creates the filter for one connection. It takes the viewer's bytes, and returns those that the VM may get. Undefined
+ * means that it cannot parse the stream, and that the connection must end.
  */
 export function viewOnly(): (bytes: Buffer) => Buffer | undefined {
   let expected = HANDSHAKE;

@@ -1,4 +1,4 @@
-/** `--follow` of a list. */
+/** Implements `--follow` for the list verbs: prints a list, and then its changes. */
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import type { Context } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
@@ -54,7 +54,8 @@ export async function followList<Item>(context: Context, list: Followed<Item>): 
         await showChanges(context, list, last.items, next.items);
         last = next;
         if (line.type === 'relist') break;
-        // A busy cluster changes all the time. So n3xd spends at most a third of its time on this list.
+        // Pause for twice as long as the read took. A busy cluster changes all the time, and n3xd should spend at most
+        // a third of its time on this list.
         await pause(2 * (performance.now() - began), signal);
       }
     }

@@ -6,14 +6,14 @@ import { declarationOf } from './verb.ts';
 const COMMON_COUNT = 12;
 /** A verb with up to this many shows them all: hiding one or two would save no line. */
 const FEW_MAX = 14;
-/** More hidden options than this are named by their groups. */
+/** If `--help` hides more options than this, it names their groups instead of the options. */
 const NAMED_MAX = 12;
 
 /** The heading of the commands that only `--help-all` lists, because a newer command does the same. */
 export const EARLIER_FORMS = 'Earlier forms of "n3xctl snapshot":';
 
-/** Commander's own answers. */
-const USUAL = new Help();
+/** Commander's default help formatter. */
+const DEFAULT_HELP = new Help();
 
 /** Whether the command line asks for the whole help. */
 export function wantsAll(command: Command): boolean {
@@ -27,11 +27,14 @@ function pathOf(command: Command): string {
 /** The options of a verb, without the one of `--wait` and `--no-wait` that changes nothing. */
 function ownOptions(command: Command): Option[] {
   const { work } = declarationOf(command) ?? {};
-  const idle = work && (work.waits ? '--wait' : '--no-wait');
-  return command.options.filter(({ hidden, long }) => !hidden && (idle === undefined || long !== idle));
+  const redundant = work && (work.waits ? '--wait' : '--no-wait');
+  return command.options.filter(({ hidden, long }) => !hidden && (redundant === undefined || long !== redundant));
 }
 
-/** A verb with many options shows the required ones, its `common` ones, those of its examples, and then its first ones. */
+/**
+ * Returns the options that `--help` shows. For a verb with many options, these are the required ones, its `common`
+ * ones, those in its examples, and then its first ones.
+ */
 function commonOptions(command: Command): Option[] {
   const all = ownOptions(command);
   const verb = declarationOf(command);
@@ -58,7 +61,7 @@ function restText(command: Command): string {
 
 /** The sections of the usual help, with the commands before the options: people look for verbs first. */
 function sectionsOf(command: Command, helper: Help): string[] {
-  const sections = USUAL.formatHelp(command, helper).split(/\n\n(?=\S)/);
+  const sections = DEFAULT_HELP.formatHelp(command, helper).split(/\n\n(?=\S)/);
   const groups = new Set(helper.visibleCommands(command).map((one) => one.helpGroup() || 'Commands:'));
   const listsCommands = (section: string) => groups.has(section.split('\n', 1)[0] ?? '');
   const firstList = sections.findIndex((section) => /^[^\n]*:\n/.test(section));
@@ -68,6 +71,7 @@ function sectionsOf(command: Command, helper: Help): string[] {
   return [...sections.slice(0, firstList), ...lists.filter(listsCommands), ...others];
 }
 
+/** Builds the sections of `--help`: only the common options, and only the names of the global ones. */
 function shortSections(command: Command, helper: Help): string[] {
   const wrap = (text: string, indent = '') =>
     helper.boxWrap(text, (helper.helpWidth ?? 80) - indent.length).replace(/^/gm, indent);
@@ -82,7 +86,7 @@ function shortSections(command: Command, helper: Help): string[] {
   });
   const width = brief.padWidth(command, brief);
   const items = options.map((one) => brief.formatItem(one.flags, width, brief.optionDescription(one), brief));
-  const globals = USUAL.visibleGlobalOptions.call(helper, command).flatMap(({ long }) => long ?? []);
+  const globals = DEFAULT_HELP.visibleGlobalOptions.call(helper, command).flatMap(({ long }) => long ?? []);
   return [
     ...sectionsOf(command, brief),
     ...(items.length === 0 ? [] : [`Options:\n${items.join('\n')}`]),
@@ -91,7 +95,7 @@ function shortSections(command: Command, helper: Help): string[] {
   ];
 }
 
-/** Commander writes the first alias behind each name, as in `delete|remove`. */
+/** Removes the alias that Commander appends to a name, as in `delete|remove`. */
 function withoutAlias(command: Command, text: string): string {
   return text.replace(`${command.name()}|${command.alias()}`, command.name());
 }
@@ -103,10 +107,10 @@ export const HELP_LAYOUT: HelpConfiguration = {
     const sections = wantsAll(command) ? sectionsOf(command, helper) : shortSections(command, helper);
     return `${sections.map((section) => section.trimEnd()).join('\n\n')}\n`;
   },
-  // The list of all nouns has only their names. Almost every verb has options.
+  // The top-level list shows only names. Verbs omit `[options]`, because almost every verb has options.
   subcommandTerm: (command) =>
     command.parent?.parent === null
       ? command.name()
-      : withoutAlias(command, USUAL.subcommandTerm(command)).replace(' [options]', ''),
-  commandUsage: (command) => withoutAlias(command, USUAL.commandUsage(command)),
+      : withoutAlias(command, DEFAULT_HELP.subcommandTerm(command)).replace(' [options]', ''),
+  commandUsage: (command) => withoutAlias(command, DEFAULT_HELP.commandUsage(command)),
 };

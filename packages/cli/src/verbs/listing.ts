@@ -26,13 +26,13 @@ export interface Kind<Item extends { readonly name: string }, Detail extends { r
   readonly one: (client: ApiClient, read: Read & { readonly params: { readonly name: string } }) => Promise<Detail>;
   readonly table: (items: readonly Item[], paint: Paint, nowMs: number, wide: boolean) => string;
   readonly details: (item: Item | Detail, paint: Paint, nowMs: number) => string;
-  /** Further fields that `show` asks for, about an object that was read afresh. */
+  /** Fetches further fields for `show`. Not called with `--stale`. */
   readonly more?: (context: Context, item: Detail) => Promise<object | undefined>;
-  /** What `show` adds below the details of an object that was read afresh. */
+  /** Returns the text that `show` adds below the details. Not called with `--stale`. */
   readonly below?: (context: Context, item: Detail) => Promise<string>;
 }
 
-/** What is shown of a list, and the name of each of its rows when only names are wanted. */
+/** How to print a list: as a table, or as one name per row. */
 export interface Rows<Item> {
   readonly name: (item: Item) => string;
   readonly table: (items: readonly Item[], paint: Paint, nowMs: number, wide: boolean) => string;

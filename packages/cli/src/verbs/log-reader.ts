@@ -7,7 +7,7 @@ import { Deadline } from '../sdk/client/deadline.ts';
 import { ConnectionError } from '../sdk/errors/connection-error.ts';
 import { ControlFilter } from '../sdk/texts/control-filter.ts';
 
-/** Maximum number of lines that the API gives from the past. */
+/** Maximum number of past lines that the API returns. */
 export const LINES_MAX = 100_000;
 
 /** Errors that end by themselves, once a host has restarted or another has taken over. */
@@ -32,7 +32,7 @@ export class LogReader {
     this.signal = signal;
   }
 
-  /** Opens the log, and says so if the connection was lost before. Rejects with `N3xError` or `ConnectionError`. */
+  /** Opens the log, and prints a note if this is a reconnect. Rejects with `N3xError` or `ConnectionError`. */
   async open(
     operation: 'getVmLogs' | 'getRolloutLog',
     request: Pick<StreamOptions, 'params' | 'query'>,

@@ -1,4 +1,4 @@
-/** `--at`: lists of an earlier state. */
+/** The flag `--at`, which makes a list show an earlier state of the cluster. */
 
 import { Option } from 'commander';
 import { UsageError } from '../sdk/errors/usage-error.ts';

@@ -1,4 +1,7 @@
-/** For commands that listen: a missing permission would otherwise show only at the first connection. */
+/**
+ * Checks a permission in advance, for commands that listen on a port. Otherwise a missing permission would show only at
+ * the first connection.
+ */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { Context } from '../invocation/context.ts';
 

@@ -12,7 +12,7 @@ export interface Outcome {
   readonly text: string;
 }
 
-/** Sends the request for one VM. The function that it gives waits, where that was asked for. */
+/** Sends the request for one VM. It resolves to a function that waits for the result, if the user asked to wait. */
 export type Request = (name: string) => Promise<() => Promise<Outcome>>;
 
 /** Errors that concern one VM only. After any other, the next VM would fail in the same way. */

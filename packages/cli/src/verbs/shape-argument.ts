@@ -2,7 +2,7 @@
 import { SHAPES } from '@n3x/core/model/host/link-profile';
 import { Argument } from 'commander';
 
-/** Declares the argument. */
+/** Declares the argument. `ofDefault` is the help text for what the word `default` does. */
 export function shapeArgument(ofDefault: string): Argument {
   return new Argument('<profile>', `${SHAPES.join(', ')} or your own link profile; default ${ofDefault}`);
 }

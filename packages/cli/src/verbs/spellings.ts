@@ -28,7 +28,10 @@ export function commandNamed(parent: Command, word: string): Command | undefined
   return parent.commands.find((one) => one.name() === word || one.aliases().includes(word));
 }
 
-/** Accepts a hidden flag in place of the flag `--now`, which may belong to a command above. Without `now` it has no effect. */
+/**
+ * Adds a hidden flag as an alias of the flag named `now`, which may belong to a parent command. `value` is the argument
+ * to pass on in place of the user's. Without `now`, the flag is accepted and ignored.
+ */
 export function acceptFlag(command: Command, flags: string, now?: string, value?: string): Command {
   const option = new Option(flags).hideHelp();
   const event = `option:${option.name()}`;

@@ -2,8 +2,8 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { StaleMark } from '../invocation/context.ts';
 
 /**
- * One object out of a list that may be stale. Single objects are read from lists then, because only a list says as
- * of which index it is. Throws `N3X_NOT_FOUND`.
+ * Finds one object in a list that may be stale. Stale reads of single objects use lists, because only a list reports
+ * the index of its state. Throws `N3X_NOT_FOUND`.
  */
 export function findStale<T extends { readonly name: string }>(
   kind: string,

@@ -1,11 +1,14 @@
-/** Sorts the VMs of a command, so that the cluster learns of their starts and stops in their start order. */
+/**
+ * Sorts the VMs of a command, so that their start and stop requests reach the cluster in the order that `--after`
+ * demands.
+ */
 import { N3xError } from '@n3x/core/base/errors';
 import { inStartOrder, predecessorNames } from '@n3x/core/model/start-order/start-order';
 import type { Context } from '../invocation/context.ts';
 import type { Deadline } from '../sdk/client/deadline.ts';
 import { concernsOneVm } from './several.ts';
 
-/** The names with predecessors first for `start`, and last for `stop`. Otherwise they stay as they were given. */
+/** Returns the names with predecessors first for `start`, and last for `stop`. Unrelated names keep their order. */
 export async function inOrderOf(
   context: Context,
   direction: 'start' | 'stop',
@@ -18,14 +21,14 @@ export async function inOrderOf(
     if (error instanceof N3xError && concernsOneVm(error)) return undefined;
     throw error;
   });
-  const first = new Map<string, string[]>(names.map((name) => [name, []]));
+  const mustFollow = new Map<string, string[]>(names.map((name) => [name, []]));
   for (const { name, memberOf, spec } of listed?.items ?? []) {
-    const given = first.has(name) ? name : memberOf?.set;
+    const given = mustFollow.has(name) ? name : memberOf?.set;
     if (given === undefined) continue;
     for (const predecessor of predecessorNames(name, spec)) {
-      if (direction === 'start') first.get(given)?.push(predecessor);
-      else first.get(predecessor)?.push(given);
+      if (direction === 'start') mustFollow.get(given)?.push(predecessor);
+      else mustFollow.get(predecessor)?.push(given);
     }
   }
-  return inStartOrder(names, (name) => first.get(name) ?? []);
+  return inStartOrder(names, (name) => mustFollow.get(name) ?? []);
 }

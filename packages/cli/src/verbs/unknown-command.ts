@@ -1,4 +1,4 @@
-/** The error for a word that is no command, with the command that was probably meant. */
+/** Builds the errors for an unknown command or flag, with a suggestion of what was probably meant. */
 import { nearest } from '@n3x/core/base/near-miss';
 import type { Command } from 'commander';
 import { UsageError } from '../sdk/errors/usage-error.ts';
@@ -27,19 +27,19 @@ const SYNONYMS: ReadonlyMap<string, readonly string[]> = new Map<string, readonl
 ]);
 
 /** The name of the verb or noun of `parent` that `word` stands for in n3xctl or in another tool. */
-function meant(parent: Command, word: string): string | undefined {
+function resolveWord(parent: Command, word: string): string | undefined {
   return [word, ...(SYNONYMS.get(word) ?? [])].map((name) => commandNamed(parent, name)?.name()).find(Boolean);
 }
 
-/** What the user probably meant. A verb without a noun is mostly one of VMs, like `ls`. */
+/** Returns what the user probably meant. A verb without a noun, like `ls`, is looked up under `vm` first. */
 function suggestion(parent: Command, word: string): string | undefined {
-  const direct = meant(parent, word);
+  const direct = resolveWord(parent, word);
   if (direct !== undefined) return direct;
   if (parent.parent === null) {
     const nouns = parent.commands.filter(({ commands }) => commands.length > 0);
     const first = nouns.filter((noun) => noun.name() === (word === 'status' ? 'cluster' : 'vm'));
     for (const noun of [...first, ...nouns]) {
-      const verb = meant(noun, word);
+      const verb = resolveWord(noun, word);
       if (verb !== undefined) return `${noun.name()} ${verb}`;
     }
   }
@@ -50,9 +50,9 @@ function suggestion(parent: Command, word: string): string | undefined {
 }
 
 /** Verbs of n3xd: they work on the data of a host while n3xd is stopped there. */
-const OF_N3XD: readonly string[] = ['restore', 'recover'];
+const N3XD_VERBS: readonly string[] = ['restore', 'recover'];
 
-/** Verbs that users know from Proxmox or Incus, and that have another place. */
+/** Verbs that users know from Proxmox or Incus, with their equivalents in n3xctl. */
 const ELSEWHERE: ReadonlyMap<string, string> = new Map([
   ['volume restore', 'snapshot restore'],
   ['volume resize', 'volume grow'],
@@ -92,7 +92,7 @@ const LISTED_MAX = 5;
 export function unknownCommand(parent: Command, word: string): UsageError {
   const elsewhere = ELSEWHERE.get(parent.parent === null ? word : `${parent.name()} ${word}`);
   if (elsewhere !== undefined) return new UsageError(`unknown command '${word}' (did you mean ${elsewhere}?)`);
-  if (OF_N3XD.includes(word)) {
+  if (N3XD_VERBS.includes(word)) {
     const hint = `n3xd does this, on a host where it is stopped: n3xd ${word} --help`;
     return new UsageError(`unknown command '${word}'`, hint);
   }
@@ -128,7 +128,7 @@ export function flagMeant({ options }: Command, flag: string): string | undefine
   return options.find(({ long = '' }) => FLAGS[long]?.test(word))?.long;
 }
 
-/** What n3x does in the place of a flag that it lacks, by the verb and that flag. */
+/** Flags of other tools that n3x does not need, by verb and flag, with what n3x does instead. */
 export const NEEDLESS_FLAGS: ReadonlyMap<string, string> = new Map([
   ...['create --onboot', 'update --onboot', 'create --autostart', 'update --autostart'].map(
     (words) => [`vm ${words}`, 'a VM starts with its host unless you have stopped it'] as const,

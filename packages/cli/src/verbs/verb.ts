@@ -12,15 +12,21 @@ export type Handler<T> = (context: Context, args: readonly string[], options: T)
 
 export interface Verb<T extends OptionValues> {
   readonly name: string;
-  /** The common action that it is, if its name is another word. The words of that action work too. */
+  /** The common action that this verb performs, if its name differs. The words for that action become aliases. */
   readonly means?: Action;
-  /** Its name in earlier releases, if that is no word of its action. */
+  /** The verb's name in earlier releases, which stays an alias. Not needed if that is a word for its action. */
   readonly formerly?: string;
   /** Whether its noun alone runs it. */
   readonly isDefault?: true;
-  /** It deletes or interrupts something. So it first names a remote cluster, and it takes `--yes`. */
+  /**
+   * The verb deletes or interrupts something. It therefore first prints which remote cluster it acts on, and it accepts
+   * `--yes`.
+   */
   readonly destructive?: true;
-  /** It starts work that outlasts the request, so it takes `--wait` and `--no-wait`. `until` ends "wait until". */
+  /**
+   * The verb starts work that outlasts the request, so it takes `--wait` and `--no-wait`. `until` completes the help
+   * text "wait until ...", and `waits` makes waiting the default.
+   */
   readonly work?: { readonly until: string; readonly waits?: true };
   /** It shows or changes hosts or their pins, so it always refreshes the stored context. */
   readonly aboutHosts?: true;
@@ -30,7 +36,7 @@ export interface Verb<T extends OptionValues> {
   readonly examples: readonly [string, ...string[]];
   /** For a verb with many options: those that `--help` shows first. Any other is in `--help-all`. */
   readonly common?: readonly string[];
-  /** More for the verb's own help. */
+  /** Further text for the verb's own help. */
   readonly notes?: string;
   /** Loads the handler, only when the verb runs: start-up stays short. */
   readonly load: () => Promise<Handler<T>>;
@@ -47,13 +53,16 @@ export function declarationOf(command: Command): Omit<Verb<OptionValues>, 'load'
   return DECLARED.get(command);
 }
 
-/** Adds the hidden flags that follow from the rules. Only the verb that runs gets them: start-up stays short. */
+/**
+ * Adds the hidden flags that users expect: `--watch`, `--yes` and `--json`. Only the verb that runs gets them, to keep
+ * start-up short.
+ */
 function acceptUsualFlags(verb: Command): void {
   if (!DECLARED.has(verb)) return;
   const has = (flags: string) => verb.options.some((option) => option.flags.endsWith(flags));
   if (has('-f, --follow')) acceptFlag(verb, '--watch', 'follow');
   if ((DECLARED.get(verb)?.destructive || verb.name() === 'delete') && !has('--yes')) acceptFlag(verb, '-y, --yes');
-  // A command to run may have such a flag itself.
+  // A verb that runs a command gets no `--json`, because that command may have such a flag itself.
   if (verb.registeredArguments.every((one) => one.name() !== 'command')) acceptFlag(verb, '--json', 'output', 'json');
 }
 
@@ -99,7 +108,7 @@ export function verbsOf(noun: Command, terminal: Terminal): AddVerb {
   };
 }
 
-/** The name of the VM that an error has not found. It may be the name of a set. */
+/** Returns the VM's name if `error` says that a VM was not found. That name may belong to a set. */
 function missingVm(error: unknown): string | undefined {
   const { kind, name } = (error instanceof N3xError && error.code === ERROR_CODES.notFound && error.details) || {};
   return kind === 'vm' && typeof name === 'string' ? name : undefined;
@@ -111,7 +120,7 @@ function argumentsOf(command: Command, context: Context): Promise<readonly strin
   const isNamedFirst = command.parent?.name() === 'vm' && declared[0]?.name() !== 'path';
   const texts = command.args.map(async (text, index) => {
     const argument = declared[Math.min(index, declared.length - 1)];
-    // Only the first of two arguments names a VM.
+    // In `volume create [vm] [new]`, a single argument is the new volume, not a VM.
     if (declared[1]?.name() === 'new' && command.args.length === 1) return text;
     if (argument?.name() === 'volume') return (await import('./volume-reference.ts')).volumeRef(context, text);
     return ['vm', 'secret'].includes(argument?.name() ?? '') || (isNamedFirst && index === 0)

@@ -1,4 +1,4 @@
-/** What verbs share that take a VM or a set of VMs. */
+/** Shared code of the verbs that accept either a VM or a set of VMs. */
 
 import type { VmView } from '@n3x/core/api/schemas';
 import type { SetView } from '@n3x/core/api/set-routes';
@@ -14,8 +14,8 @@ import { printable } from '../sdk/texts/printable.ts';
 import { waitForSet } from '../wait/set-wait.ts';
 import { waitForVm } from '../wait/vm-wait.ts';
 
-/** Asks about a VM, and about a set if there is no such VM. If there is neither, the error is about VMs. */
-export async function either<OfVm, OfSet>(
+/** Calls `ofVm`, and falls back to `ofSet` if there is no such VM. If neither exists, throws the error about the VM. */
+export async function tryVmThenSet<OfVm, OfSet>(
   ofVm: () => Promise<OfVm>,
   ofSet: () => Promise<OfSet>,
 ): Promise<{ readonly vm: OfVm } | { readonly set: OfSet }> {
@@ -31,14 +31,14 @@ export async function either<OfVm, OfSet>(
   }
 }
 
-/** The VM or set of a name. VMs and sets share their names, so there is only ever one of the two. */
+/** Finds the VM or the set with this name. They share one namespace, so at most one exists. */
 export async function findEither(
   context: Context,
   name: string,
   deadline: Deadline,
 ): Promise<{ readonly vm: VmView } | { readonly set: SetView }> {
   const read = { deadline, params: { name }, query: context.consistency };
-  return await either(
+  return await tryVmThenSet(
     () => context.call('getVm', read),
     () => context.call('getSet', read),
   );
@@ -48,15 +48,15 @@ export async function findEither(
 export async function refuseSet(context: Context, name: string, error: unknown): Promise<void> {
   if (!(error instanceof N3xError) || error.code !== ERROR_CODES.notFound || error.details?.['kind'] !== 'vm') return;
   const found = await findEither(context, name, context.requestDeadline()).catch(() => undefined);
-  if (found !== undefined && 'set' in found) throw isSet(name);
+  if (found !== undefined && 'set' in found) throw notAVmError(name);
 }
 
-/** Refuses a set where only a VM will do. */
-export function isSet(name: string): UsageError {
+/** The error for a set where only a VM is accepted. */
+export function notAVmError(name: string): UsageError {
   return new UsageError(`${name} is a set: name one of its VMs, such as ${name}-0`);
 }
 
-/** What is said after a change: once it is requested, and once it has taken effect. */
+/** The result text of each kind of change: first for when it is only requested, then for when it has taken effect. */
 const DONE = {
   create: ['created', 'created'],
   update: ['update requested', 'updated'],
@@ -75,7 +75,7 @@ interface Answer extends WithNotes {
   readonly index: number;
 }
 
-/** Shows the result of a change of a VM. With `until` it waits for that first. */
+/** Shows the result of a change of a VM. With the deadline `until`, it first waits for the change to take effect. */
 export async function showVm(
   context: Context,
   answer: Answer & { readonly vm: VmView },
@@ -94,7 +94,7 @@ export async function showVm(
   await context.show({ vm, changed, index, ...(notes && { notes, noteCodes }) }, { names: [vm.name], text });
 }
 
-/** Shows the result of a change of a set. With `until` it waits for that first. */
+/** Shows the result of a change of a set. With the deadline `until`, it first waits for the change to take effect. */
 export async function showSet(
   context: Context,
   answer: Answer & { readonly set: SetView },

@@ -1,4 +1,4 @@
-/** Volumes as users name them on the command line. */
+/** Resolves the volume names that users write on the command line. */
 import { ambiguousText, isVolumeUid, volumesCalled } from '@n3x/core/api/volume-ref';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -26,7 +26,9 @@ export function volumeAmong(ref: string, volumes: readonly VolumeView[]): Volume
   return found[0]?.view;
 }
 
-/** A volume as the API takes it. If a project is selected, its volumes come first. */
+/**
+ * Turns a user's name for a volume into a reference for the API. If a project is selected, its volumes take precedence.
+ */
 export async function volumeRef(context: Context, text: string): Promise<string> {
   const [, vm, name] = /^([^/]+)\/([^/]+)$/.exec(text) ?? [];
   const ref = vm === undefined ? text : `${vmNameIn(context.project, vm)}.${name}`;
@@ -39,7 +41,8 @@ export async function volumeRef(context: Context, text: string): Promise<string>
     items.filter((volume) => projectOfVolume(volume) === project),
   );
   if (own !== undefined) return own.uid;
-  // Another project's volume needs its own name or the full name of its VM, so that a short form never reaches it.
+  // A volume of another project matches only by its own name or with the full name of its VM, so that a short form
+  // never selects it by accident.
   const other = volumeAmong(
     ref,
     items.filter((one) => ref === one.name || ref === `${ownerOf(one)}.${one.name}`),

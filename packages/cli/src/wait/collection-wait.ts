@@ -1,4 +1,7 @@
-/** `apply --wait`: follows all VMs and sets of a plan, also the unchanged ones, so that a second try waits too. */
+/**
+ * `apply --wait`: waits for all VMs and sets of a plan. That includes unchanged ones, so that a repeated apply waits
+ * too.
+ */
 import type { Planned, PlanView } from '@n3x/core/api/collection-routes';
 import type { VmView } from '@n3x/core/api/schemas';
 import type { SetView } from '@n3x/core/api/set-routes';
@@ -15,7 +18,7 @@ const PAUSE_MS = 1000;
 const REACHED: GoalState = { type: 'reached' };
 
 function ofVm(vm: VmView, index: number): GoalState {
-  // A build can fail before the first check, so the index of the apply decides what came after it.
+  // A rollback can happen before the first check, so it is detected by its index being later than that of the apply.
   if (vm.revision?.restores !== undefined && vm.revision.index > index) {
     return { type: 'overtaken', text: `it rolled back to generation ${vm.revision.restores}` };
   }

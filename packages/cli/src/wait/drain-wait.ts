@@ -1,4 +1,4 @@
-/** Polls a drain until the host is empty and its VMs have started elsewhere, or it cannot get there. */
+/** Polls a drain until the host is empty and its VMs have started elsewhere, or until the drain is stuck or expires. */
 
 import type { DrainView } from '@n3x/core/api/move-routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
@@ -9,19 +9,21 @@ import type { Deadline } from '../sdk/client/deadline.ts';
 import { reportKills } from './kills.ts';
 import { pollWithProgress } from './poll.ts';
 
-/** For how long, in ms, nothing may move before a drain counts as stuck: a target may be unreachable for a moment. */
+/**
+ * How long, in ms, the drain must stay stuck before the wait fails. A target host may be unreachable for only a moment.
+ */
 const STUCK_MS = 3_000;
 
-/** Why a drain that is stuck or has expired is not done, and the way out. */
+/** Builds the error for a drain that is stuck or has expired, with a hint on how to continue. */
 function failureOf(name: string, view: DrainView): CommandFailure {
   const isExpired = view.drain?.outcome === 'expired';
   const failed = view.vms.find((vm) => vm.hasLeft === true && vm.state === 'stuck');
   const stuck = failed === undefined ? 'the other VMs cannot move' : `VM ${failed.name} has left and does not start`;
   const what = view.vms.some((vm) => vm.hasLeft === true) ? 'drained' : 'empty';
-  const goesOn = failed === undefined ? 'it continues when another host has capacity' : wayOut(failed);
+  const nextStep = failed === undefined ? 'it continues when another host has capacity' : failedStartHint(failed);
   const hint = isExpired
     ? `n3xctl host drain ${name} continues it, n3xctl host undrain ${name} ends it`
-    : `${goesOn}; n3xctl host undrain ${name} ends it`;
+    : `${nextStep}; n3xctl host undrain ${name} ends it`;
   const message = `host ${name} is not ${what}: ${isExpired ? 'the deadline passed' : stuck}, ${drainLine(view)}`;
   return new CommandFailure(ERROR_CODES.refused, message, {
     log: stayingText(view),
@@ -30,7 +32,7 @@ function failureOf(name: string, view: DrainView): CommandFailure {
   });
 }
 
-function wayOut({ name, to }: DrainView['vms'][number]): string {
+function failedStartHint({ name, to }: DrainView['vms'][number]): string {
   if (to === null) return `the drain continues when ${name} has a host: see n3xctl vm explain ${name}`;
   return `the drain continues when ${name} starts: repair ${to}, or run n3xctl host cordon ${to} and n3xctl vm migrate ${name}`;
 }

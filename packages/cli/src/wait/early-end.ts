@@ -1,4 +1,7 @@
-/** A wait that ends before its goal, by Ctrl-C or its deadline. The cluster continues, and the user is told so. */
+/**
+ * The errors for a wait that is ended early, by Ctrl-C or its deadline. They tell the user that the cluster continues
+ * the work.
+ */
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import type { Context } from '../invocation/context.ts';
 import { CommandFailure, Interrupted } from '../output/error-report.ts';
@@ -27,7 +30,7 @@ export function timedOut(deadline: Deadline, waitStatus: WaitStatus): CommandFai
   return new CommandFailure(ERROR_CODES.timeout, message, { hint: hint(waitStatus), ...(details && { details }) });
 }
 
-/** The result of `work`, or at Ctrl-C an immediate `Interrupted`. */
+/** Resolves with the result of `work`, but rejects with `Interrupted` as soon as the user presses Ctrl-C. */
 export async function orInterrupted<T>(context: Context, work: Promise<T>, waitStatus: () => WaitStatus): Promise<T> {
   const { interrupted } = context.terminal;
   const { promise, reject } = Promise.withResolvers<never>();

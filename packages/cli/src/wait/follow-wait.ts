@@ -11,7 +11,7 @@ import { LONGEST_MS } from './rollout-wait.ts';
 /** Time between two checks, in ms. The answer has every object of the follow. */
 const PAUSE_MS = 1_000;
 
-/** Whether it waits for a person, or for something that may take days. */
+/** Whether the follow waits for a person, or for something that may take days. */
 function isHeld({ state, waitsOn }: FollowView): boolean {
   return state === 'paused' || waitsOn === 'window' || waitsOn === 'approval' || waitsOn === 'rollout';
 }
@@ -20,7 +20,10 @@ function hasFailed({ state }: FollowView): boolean {
   return state === 'failed' || state === 'blocked';
 }
 
-/** The follow once it has come to rest. Rejects with `CommandFailure` when time is up. */
+/**
+ * Polls the follow until it is current, has failed or is held, and returns it. Rejects with `CommandFailure` when time
+ * is up.
+ */
 export function waitForFollow(context: Context, name: string): Promise<FollowDetail> {
   let last: FollowDetail | undefined;
   const check = async (): Promise<FollowDetail | undefined> => {
@@ -41,7 +44,10 @@ export function waitForFollow(context: Context, name: string): Promise<FollowDet
   });
 }
 
-/** Why a follow at rest has not deployed its head; undefined if it has. A commit that only waits may still take effect. */
+/**
+ * Returns the error for a follow that stopped short of its head commit, or undefined if it is current. A commit that is
+ * only held may still be deployed, so that counts as a timeout.
+ */
 export function followFailure(view: FollowView, nowMs: number): CommandFailure | undefined {
   const { name, state, waitsOn, opening } = view;
   if (state === 'current') return undefined;

@@ -1,4 +1,4 @@
-/** Waits until hosts have followed a change. Each host answers for itself. */
+/** Waits until the hosts have applied a change. Each host is asked for its own progress. */
 
 import type { HostProgress, ProgressSubject } from '@n3x/core/api/progress-routes';
 import { ERROR_CODES, isUnknownRoute, N3xError } from '@n3x/core/base/errors';
@@ -17,8 +17,11 @@ export interface WaitFlag {
 /** Maximum number of hosts that one line names. */
 const NAMED_MAX = 8;
 
-/** Undefined when the wait's own end has cut the request short, so that the last answer stays. */
-async function ask(
+/**
+ * Asks one host for its progress. Returns undefined if the wait itself has ended meanwhile, so that the caller keeps
+ * the host's previous answer.
+ */
+async function askProgress(
   context: Context,
   whole: Deadline,
   name: string,
@@ -48,25 +51,25 @@ export async function waitForHosts(
 ): Promise<void> {
   const deadline = context.deadline(WAIT_TIMEOUT_MS);
   const all = async () => (await context.call('listHosts', { deadline })).items.map(({ name }) => name);
-  const open = new Map<string, HostProgress>(
+  const unfinished = new Map<string, HostProgress>(
     (names ?? (await all())).map((name) => [name, { state: 'working', message: 'it has not answered' }]),
   );
   const title = `${subject.kind === 'backup' ? 'job' : subject.kind} ${subject.object}`;
   const waitStatus = () => {
-    const named = [...open].slice(0, NAMED_MAX).map(([name, { message }]) => `${name} (${printable(message)})`);
-    const more = open.size > NAMED_MAX ? ` and ${open.size - NAMED_MAX} more` : '';
-    const details = { hosts: Object.fromEntries(open) };
+    const named = [...unfinished].slice(0, NAMED_MAX).map(([name, { message }]) => `${name} (${printable(message)})`);
+    const more = unfinished.size > NAMED_MAX ? ` and ${unfinished.size - NAMED_MAX} more` : '';
+    const details = { hosts: Object.fromEntries(unfinished) };
     return { what: `${title} on ${named.join(', ')}${more}`, show: 'n3xctl host list', details };
   };
   await pollWithProgress(context, deadline, waitStatus, async () => {
-    await eachHost([...open.keys()], async (name) => {
-      const progress = await ask(context, deadline, name, subject);
-      if (progress?.state === 'done') open.delete(name);
-      else if (progress !== undefined) open.set(name, progress);
+    await eachHost([...unfinished.keys()], async (name) => {
+      const progress = await askProgress(context, deadline, name, subject);
+      if (progress?.state === 'done') unfinished.delete(name);
+      else if (progress !== undefined) unfinished.set(name, progress);
     });
-    return [...open.values()].some(({ state }) => state === 'working') ? undefined : true;
+    return [...unfinished.values()].some(({ state }) => state === 'working') ? undefined : true;
   });
-  if (open.size === 0) return;
+  if (unfinished.size === 0) return;
   const { what, details } = waitStatus();
   throw new CommandFailure(ERROR_CODES.driver, `the change is accepted, but not confirmed for ${what}`, {
     hint: 'each host applies it as soon as it can',

@@ -11,14 +11,20 @@ import { pollWithProgress } from './poll.ts';
 const IMAGE_MS = 24 * 3_600_000;
 const DISCARD_MS = 3_000;
 
-/** Deletes an image that this command has added. It works after Ctrl-C too, and only says so if the image stays. */
+/**
+ * Deletes an image that this command has added. It also works after Ctrl-C. If the deletion fails, it only prints a
+ * note.
+ */
 export async function discardImage(context: Context, { name, id }: Pick<ImageView, 'name' | 'id'>): Promise<void> {
   await context.client
     .call('deleteImage', { deadline: new Deadline(DISCARD_MS), params: { name }, query: { id } })
     .catch(() => context.tell(`image ${name} stays listed, see: n3xctl image show ${name}`));
 }
 
-/** Gives the image once it is ready. If it fails, this rejects with the reason, and deletes it unless a VM waits for it. */
+/**
+ * Returns the image once it is ready. If the image fails, this rejects with the reason, and deletes the image unless a
+ * VM waits for it.
+ */
 export function waitForImage(context: Context, asked: ImageView): Promise<ImageView> {
   const { name, id } = asked;
   const deadline = context.deadline(IMAGE_MS);

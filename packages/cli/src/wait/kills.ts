@@ -1,4 +1,4 @@
-/** After a wait: says which guests had to be killed on the way. */
+/** Reports, after a wait, which guests did not shut down and had to be killed. */
 import { N3xError } from '@n3x/core/base/errors';
 import { STOPPED_HARD } from '@n3x/core/model/vm/killed-text';
 import type { Context } from '../invocation/context.ts';

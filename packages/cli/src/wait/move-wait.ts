@@ -28,7 +28,10 @@ function moveLine(before: VmView, vm: VmView): string {
   return `${before.name}: ${stateText(vm)}${target}${isNews ? `: ${how}` : ''}`;
 }
 
-/** Waits until the VM runs on another host, and gives its last state. Rejects with `CommandFailure` when it stays. */
+/**
+ * Waits until the VM runs on another host, and returns its last state. Rejects with `CommandFailure` if it stays on its
+ * host.
+ */
 export async function waitForMove(context: Context, before: VmView, deadline: Deadline): Promise<VmView> {
   const { name, moving } = before;
   const isLiveOnly = moving !== undefined && 'step' in moving && moving.live?.only === true;

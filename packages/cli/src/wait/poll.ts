@@ -14,7 +14,7 @@ const PAUSE_MS = 300;
 /** What is waited for. */
 export interface Poll<T> {
   readonly deadline: Deadline;
-  /** Gives the result once there is one. Lost connections and a missing quorum are tried again. */
+  /** Returns the result, or undefined to keep polling. It is retried after a lost connection or a missing quorum. */
   readonly check: () => Promise<T | undefined>;
   /** Gets the message of each transient error. */
   readonly onRetry: (text: string) => void;
@@ -42,7 +42,7 @@ export function poll<T>(context: Context, wait: Poll<T>): Promise<T> {
 export interface ProgressOptions {
   /** The progress line after a check without a result. Default: `waiting for` and the status. */
   readonly line?: () => string;
-  /** Names the object in front of a transient error. */
+  /** The name of the object, as a prefix for transient errors. */
   readonly label?: string;
   /** Time between two checks, in ms. */
   readonly pauseMs?: number;

@@ -7,7 +7,10 @@ import type { Deadline } from '../sdk/client/deadline.ts';
 import { printable } from '../sdk/texts/printable.ts';
 import { waitForVm } from './vm-wait.ts';
 
-/** Resolves once the VM has its new volumes. `before` has the old ones. Rejects with `CommandFailure` if it keeps those. */
+/**
+ * Resolves once the VM has its new volumes. `before` is the VM with the old volumes, and `index` is that of the
+ * request. Rejects with `CommandFailure` if the restore fails.
+ */
 export async function waitForNewVolumes(context: Context, before: VmView, index: number, deadline: Deadline) {
   const vm = await waitForVm(context, { goal: 'restored', vm: before, deadline });
   const { items } = await context.call('listEvents', { deadline, query: { kind: 'vm', name: vm.name } });

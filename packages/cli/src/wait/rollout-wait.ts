@@ -9,11 +9,13 @@ import { poll } from './poll.ts';
 
 /** Time between two checks, in ms. A host takes at least seconds for each step. */
 const PAUSE_MS = 1_000;
-/** Rollouts take as long as their hosts need, so only `--timeout` ends a wait, or this time in ms. */
+/**
+ * The default time limit in ms of a wait, which is practically unlimited. Rollouts take as long as their hosts need.
+ */
 export const LONGEST_MS = 366 * 86_400_000;
 
 /** What is waited for. */
-interface Follow {
+interface RolloutWait {
   readonly until: (rollout: RolloutDetail) => boolean;
   /** Called with each new state, beginning with the first. */
   readonly onChange?: (rollout: RolloutDetail, before: RolloutDetail | undefined) => Promise<void>;
@@ -29,7 +31,7 @@ function differs(before: RolloutDetail, now: RolloutDetail): boolean {
   return now.modifiedIndex !== before.modifiedIndex || changedHosts(before, now).length > 0;
 }
 
-/** The hosts that have another step than before. */
+/** The hosts whose step has changed since `before`. */
 export function changedHosts(before: RolloutDetail | undefined, now: RolloutDetail): RolloutHostView[] {
   const known = new Map(before?.hosts.map((one) => [one.hostId, one]));
   return now.hosts.filter(({ hostId, step, sinceMs }) => {
@@ -42,7 +44,7 @@ export function changedHosts(before: RolloutDetail | undefined, now: RolloutDeta
 export async function followRollout(
   context: Context,
   name: string,
-  { until, onChange }: Follow,
+  { until, onChange }: RolloutWait,
 ): Promise<RolloutDetail> {
   const deadline = context.deadline(LONGEST_MS);
   const begin = () => startProgress(context.terminal.stderr, context.hidesProgress);
@@ -60,7 +62,7 @@ export async function followRollout(
       throw new CommandFailure(ERROR_CODES.conflict, `rollout ${name} was replaced by another one with the same name`);
     }
     if (onChange !== undefined && (before === undefined || differs(before, now))) {
-      // The line would be in the way of what is printed.
+      // Remove the progress line while `onChange` prints.
       progress.stop();
       await onChange(now, before);
       progress = begin();
@@ -85,8 +87,8 @@ export async function followRollout(
 }
 
 /**
- * Why a rollout that was followed has failed; undefined when all went well. `first`: its state when the wait began. A user
- * who follows an abort wants hosts back on their previous systems.
+ * Returns the error for a finished wait, or undefined if all went well. `first` is the rollout's state when the wait
+ * began. If it was already being aborted then, success means that the hosts are back on their previous systems.
  */
 export function rolloutFailure(first: RolloutDetail['state'], last: RolloutDetail): CommandFailure | undefined {
   const { name, hosts, state } = last;

@@ -14,7 +14,7 @@ function membersOf({ members }: SetView): Set<string> {
   return new Set(members.map(({ name }) => name));
 }
 
-/** Why the set will not get there, or undefined while it may. */
+/** Returns why the set can no longer reach the wanted state, or undefined while it still can. */
 function failureOf(wanted: SetView, set: SetView): string | undefined {
   if (set.uid !== wanted.uid || set.deleting) return 'someone else deleted it';
   if (set.generation !== wanted.generation) return 'someone else changed it';
@@ -24,7 +24,10 @@ function failureOf(wanted: SetView, set: SetView): string | undefined {
   return `revision ${wanted.current} failed: ${revision.message ?? 'a VM did not get ready'}${then}`;
 }
 
-/** Waits until the set is as it was asked to be. Rejects with `CommandFailure`: timed out, failed, or overtaken. */
+/**
+ * Waits until the set has reached the wanted state. Rejects with `CommandFailure` on a timeout, a failed update, or a
+ * later change by someone else.
+ */
 export async function waitForSet(context: Context, wanted: SetView, deadline: Deadline): Promise<SetView> {
   const { name } = wanted;
   let last = wanted;

@@ -8,7 +8,10 @@ import { pollWithProgress } from './poll.ts';
 /** Default time limit in ms of a command that copies the data of a VM. */
 export const TRANSFER_TIMEOUT_MS = 24 * 3_600_000;
 
-/** Waits until the data of a VM has become volumes, or has gone back. Rejects with `CommandFailure` if that fails. */
+/**
+ * Waits until the transfer of a VM's data into volumes, or back out of them, has ended. Rejects with `CommandFailure`
+ * if it fails.
+ */
 export async function waitForTransfer(context: Context, name: string, deadline: Deadline): Promise<VmView> {
   const status = () => ({ what: `the transfer of the data of vm ${name}`, show: `n3xctl vm show ${name}` });
   const vm = await pollWithProgress(context, deadline, status, async () => {

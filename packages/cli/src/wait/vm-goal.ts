@@ -1,4 +1,4 @@
-/** Whether a VM is where a command wants it. */
+/** Decides whether a VM has reached the state that a command waits for. */
 import type { VmView } from '@n3x/core/api/schemas';
 import { SWITCHING } from '@n3x/core/model/follow/switching';
 import { CDROM_FAILED, CHANGING_CDROM } from '@n3x/core/model/vm/boot-limits';
@@ -14,7 +14,7 @@ export type GoalState =
   | { readonly type: 'reached' }
   /** Not yet; `text` describes its state. */
   | { readonly type: 'waiting'; readonly text: string }
-  /** It will not get there, or not without help. */
+  /** The VM cannot reach the goal without help. `log` is the log that explains why. */
   | { readonly type: 'failed'; readonly text: string; readonly log: 'build' | 'console' }
   /** A later change has replaced this one. */
   | { readonly type: 'overtaken'; readonly text: string };
@@ -24,14 +24,14 @@ export type VmBaseline = Pick<VmView, 'uid' | 'generation' | 'restarts' | 'revis
   readonly status?: Pick<VmView['status'], 'phase' | 'sinceMs'>;
 };
 
-/** Reasons of a failure that the console explains and the build does not. */
+/** The failure reasons that the console log explains. For all others, the build log is shown. */
 const PROCESS_REASONS: ReadonlySet<string> = new Set(['Exited', 'GaveUp', 'StartFailed', 'StopFailed']);
 
 /** The state of a VM, in a few words. */
 export function stateText(vm: VmView): string {
   const where = vm.hostName === null ? '' : ` on ${vm.hostName}`;
   const why = reasonText(vm.status);
-  // Until its host has stopped it, the phase would say the opposite of what was asked for.
+  // Until its host has stopped the VM, the phase is still `running`, so show `stopping` or `deleting` instead.
   const work = vmWork(vm);
   const state = work === 'stopping' || (work === 'deleting' && vm.phase === 'running') ? work : vm.phase;
   return `${state}${where}${why === '' || vm.phase === 'running' ? '' : `: ${why}`}`;
@@ -52,7 +52,10 @@ function checkBuild({ revision: wanted }: VmBaseline, vm: VmView): GoalState | u
   return revision.state === 'pending' ? { type: 'waiting', text: stateText(vm) } : undefined;
 }
 
-/** Checks a failover that a change has turned on. Undefined if it has not, or the host has confirmed it. */
+/**
+ * Checks whether the failover that a change turned on is active. Undefined if the change turned none on, or if the host
+ * has confirmed its fencing watchdog.
+ */
 function checkFence({ pending }: VmBaseline, vm: VmView): GoalState | undefined {
   const awaits = (fields: readonly string[] = []) => fields.includes('failover') || fields.includes('maxLossSeconds');
   if (!awaits(pending?.fields) || vm.failover === 'restart') return undefined;
@@ -81,14 +84,17 @@ function conflictText(goal: VmGoal, baseline: VmBaseline, vm: VmView): string | 
   return (vm.power === 'running') === shouldRun ? undefined : `someone else set it to ${vm.power}`;
 }
 
-/** What the host's report means for the goal. Undefined if it decides nothing, as a report from before the change does. */
+/**
+ * Judges the goal by the host's status report. Undefined if the report decides nothing, for example because it predates
+ * the change.
+ */
 function checkStatus(goal: VmGoal, baseline: VmBaseline, vm: VmView): GoalState | undefined {
   const { status } = vm;
   const sawChange = status.observedGeneration >= baseline.generation;
   const sawRestart = status.observedRestarts >= baseline.restarts;
   // A stop may cancel a restart, so it does not wait for one. A VM without a host gets no report.
   if (goal === 'stopped' && vm.phase === 'stopped' && (sawChange || vm.assignment === null)) return { type: 'reached' };
-  // After a restart is requested, the status still shows the earlier failure. A new failure has another time.
+  // After a restart is requested, the status still shows the earlier failure. A new failure has a different timestamp.
   const isOldFailure = status.phase === 'failed' && status.sinceMs === baseline.status?.sinceMs;
   if (!sawChange || (isOldFailure && !sawRestart)) return undefined;
   // This does not wait for the restart, because the restart itself may have failed.

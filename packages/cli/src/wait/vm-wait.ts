@@ -1,4 +1,4 @@
-/** `--wait`: follows a VM until it is where the command wants it. */
+/** `--wait`: watches a VM until it reaches the state that the command asked for. */
 
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -27,7 +27,7 @@ export interface VmWait {
   readonly deadline: Deadline;
 }
 
-/** The deadlines of a command that may wait: of its request, and of the whole. */
+/** Returns the two deadlines of a command that may wait: one for its request, and one for the whole command. */
 export function waitDeadlines(
   context: Context,
   waits: boolean,
@@ -37,8 +37,9 @@ export function waitDeadlines(
 }
 
 /**
- * Waits until the VM has reached its goal and gives its last state; of a deleted VM, the last one seen. Rejects
- * with `CommandFailure`: timed out, failed with the end of its log, or overtaken by a later change.
+ * Waits until the VM has reached its goal, and returns its last state (for a deleted VM, the last one seen). Rejects
+ * with `CommandFailure` on a timeout, on a failure (with the end of the VM's log), or if a later change supersedes this
+ * one.
  */
 export async function waitForVm(context: Context, wait: VmWait): Promise<VmView> {
   const progress = startProgress(context.terminal.stderr, context.hidesProgress);
@@ -56,7 +57,7 @@ export async function waitForVm(context: Context, wait: VmWait): Promise<VmView>
 }
 
 /** With `waits`, waits for the boot of a VM that should run. Gives the latest state of the VM. */
-export async function bootedIf(context: Context, waits: boolean | undefined, vm: VmView): Promise<VmView> {
+export async function waitForBootIf(context: Context, waits: boolean | undefined, vm: VmView): Promise<VmView> {
   if (!waits || vm.power !== 'running') return vm;
   return await waitForVm(context, { goal: 'running', vm, deadline: context.deadline(WAIT_TIMEOUT_MS) });
 }
@@ -99,7 +100,10 @@ class VmPoller {
     };
   }
 
-  /** Checks once the watch is open, and after every relevant change. Gives false when the watch must be opened again. */
+  /**
+   * Opens a watch, and checks the VM once it is open and after every relevant change. Returns true when the goal is
+   * reached, and false when the watch must be reopened.
+   */
   async #round(): Promise<boolean> {
     const { name } = this.#wait.vm;
     const changes = watch(this.#context.client, {
@@ -113,7 +117,8 @@ class VmPoller {
     let checked = false;
     for await (const line of changes) {
       if (line.type === 'relist') return false;
-      // A bookmark says that the watch is open, perhaps on another host. It reports every change after this check.
+      // Check after each bookmark: it shows that the watch is open, perhaps on another host, and so reports every
+      // change after this check.
       const mark = line.type === 'bookmark' || !checked;
       checked = true;
       const own = (line.type === 'changed' || line.type === 'removed') && line.kind === 'vm' && line.name === name;
@@ -173,7 +178,7 @@ class VmPoller {
     }
   }
 
-  /** Why the build that was asked for was given up; undefined if nobody knows. */
+  /** Looks up why the requested build was rolled back. Undefined if it was not, or if the reason cannot be read. */
   async #rollbackReason(): Promise<string | undefined> {
     const asked = this.#baseline.revision?.generation;
     if (asked === undefined || this.#last.revision?.restores === undefined) return undefined;

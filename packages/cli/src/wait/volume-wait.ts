@@ -35,7 +35,10 @@ export async function waitForVolumeMove(context: Context, volume: VolumeView, de
   });
 }
 
-/** Gives the volume once it and the other volumes of its VM have their new peer, and that is in sync. */
+/**
+ * Returns the volume once it and the other volumes of its VM are mirrored to their new peer host, and that peer is in
+ * sync.
+ */
 export function waitForPeer(context: Context, { uid, vm }: VolumeView, deadline: Deadline): Promise<VolumeView> {
   const waitStatus = () => ({ what: `the new peer of volume ${uid} to be in sync`, show: `n3xctl volume show ${uid}` });
   return pollWithProgress(context, deadline, waitStatus, async () => {

@@ -1,4 +1,4 @@
-/** All actions, taken from the route table. */
+/** Lists the actions that roles and policies can allow, such as `vm.create`. They are derived from the route table. */
 import type { Access, Route } from '../api/route.ts';
 import { ROUTES } from '../api/routes.ts';
 import { assert } from '../base/assert.ts';
@@ -18,7 +18,7 @@ export function actionName({ resource, verb }: Access): string {
   return `${resource}.${verb}`;
 }
 
-function collect(): Map<string, Action> {
+function collectActions(): Map<string, Action> {
   const actions = new Map<string, Action>([
     [PRIVILEGED, { group: 'govern', resource: 'vm', inProject: true }],
     [USER_NETWORKING, { group: 'write', resource: 'vm', inProject: true }],
@@ -36,7 +36,7 @@ function collect(): Map<string, Action> {
 }
 
 /** The actions by name, sorted. */
-export const ACTIONS: ReadonlyMap<string, Action> = collect();
+export const ACTIONS: ReadonlyMap<string, Action> = collectActions();
 
 /** Whether a role allows an action. No role allows an unknown action. */
 export function roleAllows(role: RoleName, action: string): boolean {

@@ -1,4 +1,4 @@
-/** The actions and roles in the Cedar language. */
+/** Generates the Cedar schema and the Cedar policies that express the built-in actions and roles. */
 import type { SubjectKind } from '../model/object-kinds.ts';
 import { ACTION_GROUPS, ROLE_NAMES, ROLES } from '../model/user/role.ts';
 import { ACTIONS } from './actions.ts';
@@ -33,7 +33,7 @@ export function cedarSchema(): string {
   ].join('\n');
 }
 
-/** One statement per role, by its id. */
+/** Returns one Cedar `permit` statement per role, keyed by the policy id `role:NAME`. */
 export function rolePolicies(): Record<string, string> {
   return Object.fromEntries(
     ROLE_NAMES.map((name) => {

@@ -1,6 +1,6 @@
 /**
- * Needs on volumes and snapshots. Each has one name in policies, however a request spells it: `VM.NAME`, with its VM or
- * its last VM. Restores and failovers keep that name.
+ * Builds the needs (required permissions) for actions on volumes and snapshots. Policies always see such an object as
+ * `VM.NAME`, however the request refers to it. `VM` is its current or last VM. Restores and failovers keep that name.
  */
 import { type VolumeNames, volumesCalled } from '../api/volume-ref.ts';
 import type { OwnedVolume } from '../machine/snapshot/find.ts';
@@ -11,7 +11,7 @@ import { projectOf } from '../model/vm/vm-name.ts';
 import { lineOf } from '../model/volume/volume.ts';
 import type { Need } from './decide.ts';
 
-/** An action on a stored volume. */
+/** Returns the need for an action on an existing volume. */
 export function volumeNeed(state: ClusterState, action: string, uid: string): Need {
   const owned = volumeOf(state, uid);
   if (owned === undefined) return { action, name: uid, isLookedUp: true };
@@ -21,32 +21,32 @@ export function volumeNeed(state: ClusterState, action: string, uid: string): Ne
   return { action, name: `${vm}.${name}`, vm, aliases, project: projectOf(vm), isLookedUp: true };
 }
 
-/** An action on a volume that the request reaches through its VM. The volume may be new. */
+/** Returns the need for an action on a volume that the request names through its VM. The volume may not exist yet. */
 export function vmVolumeNeed(action: string, vm: string, name: string): Need {
   return { action, name: `${vm}.${name}`, vm, aliases: [vm], project: projectOf(vm) };
 }
 
-/** An action on a snapshot. */
+/** Returns the need for an action on a snapshot. */
 export function snapshotNeed(state: ClusterState, action: string, id: string): Need {
   const { vm, name } = state.table('snapshot').get(id) ?? {};
   if (vm === undefined) return { action, name: id, isLookedUp: true };
   return { action, name: `${vm}.${name}`, vm, aliases: [id], project: projectOf(vm), isLookedUp: true };
 }
 
-/** Attached volumes, sorted by VM name, followed by the others. */
+/** Yields the attached volumes, sorted by VM name, and then the detached volumes. */
 export function* allVolumes(state: ClusterState): Generator<OwnedVolume> {
   for (const vm of state.vms()) for (const volume of vmVolumes(vm)) yield { volume, vm };
   for (const volume of state.table('volume').all()) yield { volume, vm: undefined };
 }
 
-/** Whether a caller sees the objects of a project. */
-type Sees = (kind: 'volume' | 'snapshot', project: string) => boolean;
+/** Whether the caller may see the volumes or snapshots of a project. */
+type CanSee = (kind: 'volume' | 'snapshot', project: string) => boolean;
 
 /** A volume with the names by which users find it. */
 export type NamedVolume = VolumeNames & { readonly owned: OwnedVolume; readonly vm: string | null };
 
-/** The volumes that a caller sees. */
-export function seenVolumes(state: ClusterState, sees: Sees): NamedVolume[] {
+/** Returns the volumes that the caller may see. */
+export function visibleVolumes(state: ClusterState, sees: CanSee): NamedVolume[] {
   return [...allVolumes(state)].flatMap((owned) => {
     const { volume, vm } = owned;
     const owner = ownerOf(owned);
@@ -65,17 +65,26 @@ export interface Reference {
   readonly volume?: string | undefined;
 }
 
-function onlyVolume(state: ClusterState, ref: string, sees: Sees): OwnedVolume | undefined {
+/** Resolves a uid or a name to a volume that the caller may see. Returns undefined unless exactly one matches. */
+function resolveVolume(state: ClusterState, ref: string, sees: CanSee): OwnedVolume | undefined {
   const byUid = volumeOf(state, ref);
   if (byUid !== undefined) return sees('volume', projectOf(ownerOf(byUid))) ? byUid : undefined;
-  const [only, other] = volumesCalled(ref, seenVolumes(state, sees));
+  const [only, other] = volumesCalled(ref, visibleVolumes(state, sees));
   return other === undefined ? only?.owned : undefined;
 }
 
-/** The need on the one object that a reference means to a caller. Undefined when it means none, or several. */
-export function referredNeed(state: ClusterState, action: string, reference: Reference, sees: Sees): Need | undefined {
+/**
+ * Resolves a reference among the objects that the caller may see, and returns the need for the action on the match.
+ * Returns undefined unless exactly one object matches.
+ */
+export function referredNeed(
+  state: ClusterState,
+  action: string,
+  reference: Reference,
+  sees: CanSee,
+): Need | undefined {
   const { kind, ref, vm, project, volume } = reference;
-  const owned = kind === 'volume' || volume !== undefined ? onlyVolume(state, volume ?? ref, sees) : undefined;
+  const owned = kind === 'volume' || volume !== undefined ? resolveVolume(state, volume ?? ref, sees) : undefined;
   if (kind === 'volume') return owned && volumeNeed(state, action, owned.volume.uid);
   const byId = state.table('snapshot').get(ref);
   const named = byId === undefined ? [...state.table('snapshot').all()].filter(({ name }) => name === ref) : [byId];

@@ -5,34 +5,43 @@ import { type Grant, grantText, ROLE_NAMES, type RoleName, rolesIn } from '../mo
 import { principalOf } from '../model/user/user.ts';
 import { roleAllows } from './actions.ts';
 
-/** A proven identity: the id of a key, or the user of a further socket. */
+/** An authenticated identity: the id of an API key, or the user whose rights an additional socket has. */
 export type Identity = { readonly key: string } | { readonly user: string };
 
-/** A user or machine key, with its grants. */
+/** A holder of grants: a user or a machine key. */
 export interface Holder {
   readonly type: 'User' | 'Key';
   readonly name: string;
   readonly grants: readonly Grant[];
 }
 
-/** An identity in one state. */
+/** An identity, resolved against the cluster state. */
 export interface Principal {
   /** A user, or `key:NAME`. */
   readonly name: string;
   readonly user?: string;
   readonly key?: string;
-  /** Each of them must be allowed: a machine key, then its user. An invitation has no holder, and may do nothing. */
+  /**
+   * Every holder must be allowed the action: first a machine key, then its user. An invitation has no holders, and may
+   * do nothing.
+   */
   readonly holders: readonly Holder[];
 }
 
-/** An action on an object. Without a project it concerns the whole cluster; without a name, all objects of its kind. */
+/**
+ * A permission that a request requires: an action on an object. Without a project it concerns the whole cluster.
+ * Without a name it concerns all objects of its kind.
+ */
 export interface Need {
   readonly action: string;
   readonly project?: string | undefined;
   readonly name?: string | undefined;
   /** The VM of a volume, a snapshot or a backup job. Default: `name`. */
   readonly vm?: string | undefined;
-  /** Further texts by which a policy may single the object out. Only the first one, its id, can earn a permission. */
+  /**
+   * Other names by which a policy may match the object. A policy can forbid by any alias, but permit only by the first,
+   * the object's id.
+   */
   readonly aliases?: readonly string[];
   /** Why the request needs it, if that is not obvious. */
   readonly because?: string;
@@ -57,7 +66,10 @@ export const byRoles: Evaluate = (_holder, roles, { action }) => {
   return { allowed: policies.length > 0, policies };
 };
 
-/** Undefined when the key is revoked or expired, or the user is deleted or disabled. `nowMs` is the wall clock. */
+/**
+ * Resolves an identity to its principal. Returns undefined if the key is revoked or expired, or the user is deleted or
+ * disabled. `nowMs` is the wall clock.
+ */
 export function findPrincipal(state: ClusterState, identity: Identity, nowMs: number): Principal | undefined {
   if ('user' in identity) {
     const user = state.table('user').get(identity.user);
@@ -73,7 +85,7 @@ export function findPrincipal(state: ClusterState, identity: Identity, nowMs: nu
   return { ...owner, name: principalOf(key), key: key.id, holders };
 }
 
-/** The decision for a principal. `refused` is the holder that was not allowed. */
+/** Decides a need for a principal: all of its holders must be allowed. `refused` is the first holder that was not. */
 export function decide({ holders }: Principal, need: Need, evaluate: Evaluate): Decision & { refused?: Holder } {
   const policies = new Set<string>();
   for (const holder of holders) {
@@ -91,13 +103,13 @@ export function needText(need: Need): string {
   return project === undefined ? need.action : `${need.action} in project ${project}`;
 }
 
-/** The name and the project that a refusal may tell. */
+/** Returns the name and the project that a refusal may reveal to the caller. */
 function disclosed({ name, aliases, project, isLookedUp, isAnywhere }: Need): Pick<Need, 'name' | 'project'> {
   if (isLookedUp === true) return { name: aliases?.[0] ?? name };
   return isAnywhere === true ? { name } : { name, project };
 }
 
-/** The error for a refused need. It says nothing about the object that the caller has not said. */
+/** Builds the error for a refused need. It reveals nothing about the object beyond what the request contained. */
 export function forbidden(principal: Principal, need: Need, decision: ReturnType<typeof decide>): N3xError {
   const { action, because, isLookedUp } = need;
   const { policies, refused } = decision;

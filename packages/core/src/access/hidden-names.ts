@@ -1,16 +1,19 @@
 /**
- * Hides the VMs of other projects in answers. A VM meets them when it competes for room, a port or an address. The texts
- * about this are stored in the state, the same for all readers, so they are changed on the way out.
+ * Redacts the names of other projects' VMs in API responses. Such names appear when VMs compete for capacity, a port or
+ * an address. The stored messages are the same for all readers, so they are redacted when a response is sent.
  */
 
-/** Stands for the name. */
+/** The placeholder for a redacted name. */
 export const HIDDEN = '(hidden)';
 
 const NAME = '[a-z][a-z0-9-]*(?:\\.[a-z][a-z0-9-]*)?';
 const NAMES = `${NAME}(?:, ${NAME})*`;
 
-/** Every place in a text where another project's VM can stand. If you write such a text, add it here. Old words stay: the state may have them. */
-const PLACES = new RegExp(
+/**
+ * Matches every position in a message where the name of another project's VM can appear. Add a pattern here for each
+ * new message of that kind. Keep the patterns of old wordings, because the state may still contain them.
+ */
+const NAMES_IN_MESSAGES = new RegExp(
   [
     `(?<=(?:preempted|ma(?:kes|de) room(?: on ${NAME})?) for )${NAME}`,
     `(?<=waits until |once )${NAMES}(?= (?:has |have )?made room)`,
@@ -20,12 +23,13 @@ const PLACES = new RegExp(
   ].join('|'),
   'g',
 );
-const MAY_HAVE_PLACE = /preempt| room|in use by| ha[sd] it/;
+/** A cheap test that skips the full pattern for most strings. */
+const MAY_NAME_A_VM = /preempt| room|in use by| ha[sd] it/;
 
 /** Fields that hold names of VMs and nothing else. */
 const NAME_FIELDS: ReadonlySet<string> = new Set(['for', 'displaces', 'usedBy']);
-/** Fields that users or their guests wrote. They stay as they are. */
-const OWN_FIELDS: ReadonlySet<string> = new Set([
+/** Fields that users or their guests wrote. They are never redacted. */
+const USER_FIELDS: ReadonlySet<string> = new Set([
   'spec',
   'template',
   'annotations',
@@ -40,10 +44,10 @@ export function hideNames(value: unknown, sees: (vm: string) => boolean, field =
   if (typeof value === 'string') {
     const shown = (name: string): string => (sees(name) ? name : HIDDEN);
     if (NAME_FIELDS.has(field)) return shown(value);
-    if (!MAY_HAVE_PLACE.test(value)) return value;
-    return value.replace(PLACES, (names) => names.split(', ').map(shown).join(', '));
+    if (!MAY_NAME_A_VM.test(value)) return value;
+    return value.replace(NAMES_IN_MESSAGES, (names) => names.split(', ').map(shown).join(', '));
   }
-  if (typeof value !== 'object' || value === null || OWN_FIELDS.has(field)) return value;
+  if (typeof value !== 'object' || value === null || USER_FIELDS.has(field)) return value;
   if (Array.isArray(value)) return value.map((one) => hideNames(one, sees, field));
   return Object.fromEntries(Object.entries(value).map(([key, one]) => [key, hideNames(one, sees, key)]));
 }

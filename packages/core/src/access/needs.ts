@@ -1,4 +1,7 @@
-/** What a request needs: one action for its route, and more for everything that its command does. */
+/**
+ * Computes the needs (required permissions) of a request: one for the action of its route, and more for everything that
+ * its command does.
+ */
 import type { Access } from '../api/route.ts';
 import { type OperationId, ROUTES } from '../api/routes.ts';
 import { pastedWord } from '../base/shell-word.ts';
@@ -38,6 +41,7 @@ import type { Need, Principal } from './decide.ts';
 import { whyPortPrivileged } from './page-address.ts';
 import { whyMacPrivileged, whyPrivileged, whyTrunkPrivileged } from './privileged.ts';
 
+/** For each step of an apply, the route that makes the same change. */
 const STEP_ROUTES = {
   networkCreate: 'createNetwork',
   networkSet: 'setNetwork',
@@ -64,7 +68,8 @@ const STEP_ROUTES = {
   vmSetScale: 'scaleSet',
   vmSetDelete: 'deleteSet',
 } as const;
-const CHANGED_BY = {
+/** For each kind of object, the route that changes it. */
+const UPDATE_ROUTES = {
   network: 'setNetwork',
   project: 'setProject',
   device: 'mapDevice',
@@ -86,7 +91,7 @@ export function projectOfObject(state: ClusterState | null, kind: SubjectKind, n
   return 'inProject' in OBJECT_KINDS[kind] ? projectOf(name) : undefined;
 }
 
-function textAt(part: unknown, field: string): string | undefined {
+function stringField(part: unknown, field: string): string | undefined {
   const value: unknown = typeof part === 'object' && part !== null ? Reflect.get(part, field) : undefined;
   return typeof value === 'string' ? value : undefined;
 }
@@ -94,13 +99,17 @@ function textAt(part: unknown, field: string): string | undefined {
 /** The validated input of a request. */
 export type RouteInput = Record<'params' | 'query' | 'body', unknown>;
 
-/** The need of a route. For a volume or a snapshot, it has the caller's spelling; see {@link routeReference}. */
+/**
+ * Returns the need for a route's own action. A volume or a snapshot is named as the caller wrote it, unresolved; see
+ * {@link routeReference}.
+ */
 export function routeNeed(access: Access, { params, query, body }: RouteInput): Need {
   const { resource } = access;
   const action = actionName(access);
-  const name = textAt(params, 'name') ?? textAt(params, 'ref') ?? textAt(params, 'id') ?? textAt(body, 'name');
-  if (access.anywhere === true) return { action, name, project: textAt(query, 'project') };
-  if (resource === 'user') return { action, name, project: textAt(body, 'project') };
+  const name =
+    stringField(params, 'name') ?? stringField(params, 'ref') ?? stringField(params, 'id') ?? stringField(body, 'name');
+  if (access.anywhere === true) return { action, name, project: stringField(query, 'project') };
+  if (resource === 'user') return { action, name, project: stringField(body, 'project') };
   // The path of a new volume or snapshot names its VM.
   const kind = resource === 'volume' || resource === 'snapshot' ? 'vm' : resource;
   return { action, name, project: name === undefined ? undefined : projectOfObject(null, kind, name) };
@@ -108,14 +117,17 @@ export function routeNeed(access: Access, { params, query, body }: RouteInput): 
 
 /** The volume or snapshot that the path of a request names. */
 export function routeReference(path: string, { params, query }: RouteInput): Reference | undefined {
-  const ref = textAt(params, 'ref');
+  const ref = stringField(params, 'ref');
   if (ref === undefined) return undefined;
   if (path.startsWith('/v1/volumes/')) return { kind: 'volume', ref };
-  const [vm, project, volume] = ['vm', 'project', 'volume'].map((field) => textAt(query, field));
+  const [vm, project, volume] = ['vm', 'project', 'volume'].map((field) => stringField(query, field));
   return { kind: 'snapshot', ref, vm, project, volume };
 }
 
-/** What a VM or set with this spec needs. */
+/**
+ * Returns the extra needs of a VM or set with this spec: for privileged settings, for user networking, and for
+ * attaching existing volumes.
+ */
 export function specNeeds(state: ClusterState, name: string, spec: VmSpec): Need[] {
   const project = projectOf(name);
   const because =
@@ -132,7 +144,10 @@ export function specNeeds(state: ClusterState, name: string, spec: VmSpec): Need
   ];
 }
 
-/** Only what a rollback brings back needs rights. The VM has its volumes and its other settings already. */
+/**
+ * Returns the needs of a rollback to `spec`. Only the settings that the rollback restores count, because the VM already
+ * has its volumes and its other settings. Before command format 7, the whole spec counts.
+ */
 function rollbackNeeds(state: ClusterState, name: string, spec: VmSpec): Need[] {
   if (!inForce(state, 7)) return specNeeds(state, name, spec);
   const defaults = vmSpecSchema.parse({ source: { kind: 'inline' } });
@@ -140,15 +155,19 @@ function rollbackNeeds(state: ClusterState, name: string, spec: VmSpec): Need[] 
   return specNeeds(state, name, returning);
 }
 
-/** A host reaches servers that a user does not, so a URL needs an approval, as a flake does. */
+/**
+ * Requires `vm.privileged` to download an image from a URL that the project has not approved. The host can reach
+ * servers that the user cannot, so a URL needs approval, as a flake does.
+ */
 function downloadNeeds(state: ClusterState, name: string, source: ImageSource): Need[] {
   const project = projectOf(name);
   if (source.type !== 'url') return [];
   const { images = [], sources = [] } = state.table('project').get(project)?.approved ?? {};
   const url = shownUrl(source.url);
-  // `project set --image` approves this spelling, which is also what the host asks for.
+  // `project set --image` approves the URL in this normalised form, which is also the form that the host requests.
   if (images.includes(shownUrl(plainUrl(source.url)))) return [];
-  // A source has more trust, and was the only approval before command format 7.
+  // An approved source implies more trust than an approved image, so it counts too. Before command format 7 it was the
+  // only kind of approval.
   if (images.includes(url) || sources.includes(withoutLogin(source.url))) return [];
   const because = `Or upload the file, or an admin approves its URL: \`n3xctl project set ${project} --image ${pastedWord(url)}\``;
   return [{ action: PRIVILEGED, project, name, because }];
@@ -160,16 +179,19 @@ function routeOf(step: Step): OperationId {
   return step.type === 'vmSetRun' ? `${step.action}Set` : STEP_ROUTES[step.type];
 }
 
-/** What a user would need to make the same changes by hand. To take an object is to change it. */
+/**
+ * Returns the needs of one item of an apply: those of making the same changes by hand. Taking an existing object into
+ * the collection counts as changing it.
+ */
 export function itemNeeds(state: ClusterState, collection: string, item: Item): Need[] {
   const { kind, name, steps, owns } = item;
-  const before = findDeclarable(state, item);
-  const takes = owns && before !== undefined && before.collection?.name !== collection;
+  const existing = findDeclarable(state, item);
+  const takesOver = owns && existing !== undefined && existing.collection?.name !== collection;
   const project = projectOfObject(state, kind, name);
   // `contentNeeds` has the need of a new volume, under the volume's own name.
   const routes = [
     ...steps.filter(({ type }) => type !== 'volumeCreate').map(routeOf),
-    ...(takes ? [CHANGED_BY[kind]] : []),
+    ...(takesOver ? [UPDATE_ROUTES[kind]] : []),
   ];
   const ofVolumes = (item.volumes ?? []).flatMap((volume) => [
     ...(volume.sizeMib === undefined ? [] : [vmVolumeNeed('volume.grow', name, volume.name)]),
@@ -178,17 +200,19 @@ export function itemNeeds(state: ClusterState, collection: string, item: Item): 
   return [...routes.map((id) => ({ action: actionName(ROUTES[id].access), name, project })), ...ofVolumes];
 }
 
-/** The action on an object of a VM, or on the VM itself. */
-function onVm(action: string, name: string, because?: string): Need {
+/** Returns the need for an action on a VM, or on an object of that VM. */
+function vmNeed(action: string, name: string, because?: string): Need {
   return { action, name, project: projectOf(name), ...(because === undefined ? {} : { because }) };
 }
 
-/** For a restore that stops this VM and starts it again. */
+/** Returns the needs of a restore that stops the VM `name` and starts it again. */
 function restartNeeds(name: string | undefined): Need[] {
-  return name === undefined ? [] : [onVm('vm.stop', name), onVm('vm.start', name)];
+  return name === undefined ? [] : [vmNeed('vm.stop', name), vmNeed('vm.start', name)];
 }
 
-/** What the specs, volumes and snapshots in a command need. `action` is the action of its route. */
+/**
+ * Returns the needs for the specs, volumes and snapshots that a command contains. `action` is the action of its route.
+ */
 export function contentNeeds(state: ClusterState, action: string, command: Command): Need[] {
   switch (command.type) {
     case 'vmCreate':
@@ -210,7 +234,7 @@ export function contentNeeds(state: ClusterState, action: string, command: Comma
         ...stepsOf(command).flatMap((step) => contentNeeds(state, action, step)),
       ];
     case 'installAccept':
-      return Object.values(command.files).map((name) => onVm('secret.deliver', name));
+      return Object.values(command.files).map((name) => vmNeed('secret.deliver', name));
     case 'vmClone':
       return cloneNeeds(state, command);
     case 'vmRename':
@@ -223,7 +247,7 @@ export function contentNeeds(state: ClusterState, action: string, command: Comma
         ...diskNeeds(state, command.request.source),
       ];
     case 'vmMoveTogether':
-      return command.moves.map(({ name }) => onVm(action, name));
+      return command.moves.map(({ name }) => vmNeed(action, name));
     case 'volumeCreate':
       return [vmVolumeNeed(action, command.name, command.volume.name)];
     case 'vmSnapshot':
@@ -244,7 +268,7 @@ export function contentNeeds(state: ClusterState, action: string, command: Comma
       const build = state.table('snapshot').get(command.snapshot)?.of?.build;
       const { name, withBuild } = command;
       const rollback = { type: 'vmRollback', name, ...(build === undefined ? {} : { to: build }) } as const;
-      const ofBuild = withBuild === true ? [onVm('vm.rollback', name), ...contentNeeds(state, action, rollback)] : [];
+      const ofBuild = withBuild === true ? [vmNeed('vm.rollback', name), ...contentNeeds(state, action, rollback)] : [];
       return [
         snapshotNeed(state, action, command.snapshot),
         ...allVolumesNeeds(state, action, name),
@@ -257,25 +281,28 @@ export function contentNeeds(state: ClusterState, action: string, command: Comma
   }
 }
 
-/** Whoever has the image of a disk can read all of it. */
+/**
+ * Returns the needs for creating an image from a VM's disk. They include `vm.export`, because the image exposes all
+ * data of that disk.
+ */
 function diskNeeds(state: ClusterState, source: ImageSource): Need[] {
   if (source.type !== 'vm') return [];
   const { vm, snapshot } = source;
   const first = state.vm(vm)?.volumes?.find((one) => !isMachineVolume(one));
   const volume = source.volume ?? first?.name;
   return [
-    onVm('vm.export', vm, 'The image has all data of its disk'),
+    vmNeed('vm.export', vm, 'The image has all data of its disk'),
     ...(volume === undefined ? [] : [vmVolumeNeed('volume.restore', vm, volume)]),
     ...(snapshot === undefined ? [] : [snapshotNeed(state, 'volume.restore', snapshot)]),
   ];
 }
 
-/** Whoever has the clone can read all data of its source. */
+/** Returns the needs of a clone. They include `vm.export`, because the clone exposes all data of its source. */
 function cloneNeeds(state: ClusterState, { name, to, snapshot, interfaces }: VmCommand<'vmClone'>): Need[] {
   const spec = state.vm(name)?.spec;
   return [
-    onVm('vm.export', name, 'A clone has all its data'),
-    onVm('vm.create', to),
+    vmNeed('vm.export', name, 'A clone has all its data'),
+    vmNeed('vm.create', to),
     ...allVolumesNeeds(state, 'volume.restore', name),
     ...(snapshot === undefined ? [] : [snapshotNeed(state, 'volume.restore', snapshot)]),
     ...(spec?.source.kind === 'inline'
@@ -284,12 +311,15 @@ function cloneNeeds(state: ClusterState, { name, to, snapshot, interfaces }: VmC
   ];
 }
 
-/** To take a VM out of the reach of a policy, or into it, is to change that policy. */
+/**
+ * Returns the needs of a rename. A forced rename needs `policy.set` on each policy that treats the two names
+ * differently, because it has the same effect as editing that policy.
+ */
 function renameNeeds(state: ClusterState, { name, to, force }: VmCommand<'vmRename'>): Need[] {
   const because = `It treats ${name} and ${to} differently`;
   return [
-    onVm('vm.create', to),
-    ...(state.vm(name)?.power === 'running' ? [onVm('vm.restart', name, 'A rename restarts it')] : []),
+    vmNeed('vm.create', to),
+    ...(state.vm(name)?.power === 'running' ? [vmNeed('vm.restart', name, 'A rename restarts it')] : []),
     ...(force ? policiesNaming(state, name, to) : []).map((policy) => ({
       action: 'policy.set',
       name: policy,
@@ -302,22 +332,28 @@ function allVolumesNeeds(state: ClusterState, action: string, vm: string): Need[
   return (state.vm(vm)?.volumes ?? []).map(({ name }) => vmVolumeNeed(action, vm, name));
 }
 
-/** An action on the places `from` to `to` of a set, without `to`. */
-function onMembers(action: string, set: string, from: number, to: number): Need[] {
+/** Returns the needs for an action on the members of a set with the numbers `from` (inclusive) to `to` (exclusive). */
+function memberNeeds(action: string, set: string, from: number, to: number): Need[] {
   const names = Array.from({ length: Math.max(0, to - from) }, (_, at) => memberName(set, from + at));
-  return names.map((name) => onVm(action, name, `The set ${set} would do this on your behalf`));
+  return names.map((name) => vmNeed(action, name, `The set ${set} would do this on your behalf`));
 }
 
-/** A new member starts with the last good template, and then gets the current one. */
+/**
+ * Returns the needs for scaling a set up. Two templates count, because a new member starts with the last good template
+ * and then gets the current one.
+ */
 function growthNeeds(state: ClusterState, name: string, replicas: number): Need[] {
   const set = state.table('vmset').get(name);
   if (set === undefined || replicas <= set.replicas) return [];
   const revisions = set.revisions.filter(({ number }) => number === set.good || number === set.current);
   const ofTemplates = revisions.flatMap(({ template }) => specNeeds(state, name, template));
-  return [...onMembers('vm.create', name, set.replicas, replicas), ...ofTemplates];
+  return [...memberNeeds('vm.create', name, set.replicas, replicas), ...ofTemplates];
 }
 
-/** The checks and tests that a schedule begins with these settings. A check locks a target of all projects. */
+/**
+ * Returns the needs for the target checks and restore tests that these settings newly make a backup schedule run. A
+ * check has its own need because it locks a target that all projects share.
+ */
 function maintenanceNeeds(state: ClusterState, name: string, settings: ScheduleSettings): Need[] {
   const { verifyDays, testDays, select } = settings;
   const old = state.table('backupschedule').get(name)?.settings;
@@ -330,22 +366,25 @@ function maintenanceNeeds(state: ClusterState, name: string, settings: ScheduleS
   needs.push({ action: 'backup.test', project, because }, { action: 'vm.create', project, because });
   for (const vm of vmsOfProject(state, project)) {
     const spec = hasLabels(vm, select) && vm.volumes?.length ? testSpec(vm.spec) : undefined;
-    if (spec !== undefined) needs.push(onVm('backup.test', vm.name, because), ...specNeeds(state, vm.name, spec));
+    if (spec !== undefined) needs.push(vmNeed('backup.test', vm.name, because), ...specNeeds(state, vm.name, spec));
   }
   return needs;
 }
 
-/** What a user would need to do by hand what a set or a schedule does later, or what a volume's command does to its VM. */
+/**
+ * Returns the needs for a command's indirect effects, as if the user caused them by hand: what a set or a schedule does
+ * later, and the change that a volume command makes to its VM.
+ */
 function indirectNeeds(state: ClusterState, command: Command): Need[] {
   const onAll = (action: string, set: string): Need[] =>
-    onMembers(action, set, 0, state.table('vmset').get(set)?.replicas ?? 0);
+    memberNeeds(action, set, 0, state.table('vmset').get(set)?.replicas ?? 0);
   const ofVolumes = (vm: string | undefined): Need[] =>
-    vm === undefined ? [] : [onVm('vm.update', vm, 'A change of its volumes changes the VM')];
+    vm === undefined ? [] : [vmNeed('vm.update', vm, 'A change of its volumes changes the VM')];
   switch (command.type) {
     case 'collectionApply':
       return commandsOf(state, command).flatMap((step) => indirectNeeds(state, step));
     case 'vmSetCreate':
-      return onMembers('vm.create', command.name, 0, command.replicas);
+      return memberNeeds('vm.create', command.name, 0, command.replicas);
     case 'vmSetScale':
       return growthNeeds(state, command.name, command.replicas);
     case 'vmSetUpdate':
@@ -379,12 +418,12 @@ function indirectNeeds(state: ClusterState, command: Command): Need[] {
   }
 }
 
-const DELETING = { vm: 'vm.delete', disks: 'vm.wipe', backups: 'backup.delete' } as const;
+const DELETE_ACTIONS = { vm: 'vm.delete', disks: 'vm.wipe', backups: 'backup.delete' } as const;
 
 function deletionNeed(state: ClusterState, { kind, id, why: because }: Deletion): Need {
   if (kind === 'volume') return { ...volumeNeed(state, 'volume.delete', id), because };
   if (kind === 'snapshot') return { ...snapshotNeed(state, 'snapshot.delete', id), because };
-  return onVm(DELETING[kind], id, because);
+  return vmNeed(DELETE_ACTIONS[kind], id, because);
 }
 
 /** What a command needs in addition to `action`, the action of its route: its content, its effects, and its deletions. */
@@ -396,7 +435,10 @@ export function commandNeeds(state: ClusterState, action: string, command: Comma
   ];
 }
 
-/** The facts that `apply` checks. Call it with the same state that allowed the command. */
+/**
+ * Builds the permit: the facts behind an authorisation, which `apply` checks again. Pass the same state that allowed
+ * the command.
+ */
 export function permitFor(state: ClusterState, { user, key }: Principal, command?: Command): Permit {
   const volumesOf = command === undefined ? [] : volumeProjects(state, command);
   return {

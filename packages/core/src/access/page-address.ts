@@ -1,4 +1,4 @@
-/** Where browsers find the web page. */
+/** Chooses the URL of the web UI, and keeps guests from publishing its port. */
 import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Host } from '../model/host/host.ts';
@@ -10,8 +10,9 @@ function isLocal(url: string): boolean {
 }
 
 /**
- * The best URL for a bookmark: the cluster's address if all `servers` answer there, since each of them may lead. Otherwise
- * it is the first server's. Undefined if none listens, or while some host may be too old to serve the page.
+ * Returns the best URL for a bookmark. That is the cluster's virtual IP if all `servers` answer there, since any of
+ * them may become leader. Otherwise it is the first server's URL. Returns undefined if no server listens, or before
+ * command format 6, when a host may be too old to serve the web UI.
  */
 export function pageUrl(state: ClusterState, servers: readonly Host[]): string | undefined {
   if (!inForce(state, 6)) return undefined;
@@ -21,7 +22,10 @@ export function pageUrl(state: ClusterState, servers: readonly Host[]): string |
   return urls.find((url) => !isLocal(url)) ?? urls[0];
 }
 
-/** One sentence if the spec publishes a port of the remote API. Browsers would show their keys to that guest. */
+/**
+ * Returns why the spec is privileged if it publishes a port of the remote API, or else undefined. Browsers would send
+ * their API keys to that guest.
+ */
 export function whyPortPrivileged(state: ClusterState, { source }: VmSpec): string | undefined {
   if (source.kind === 'flake' || source.forwards.length === 0) return undefined;
   const urls = [...state.hosts()].flatMap(({ facts }) => facts?.api?.urls ?? []);

@@ -9,8 +9,8 @@ import type { VmSpec } from '../model/vm/vm.ts';
 const GUARDED_FIELDS = VM_FIELDS.filter(({ mayBePrivileged }) => mayBePrivileged);
 
 /**
- * One sentence if the spec chooses a MAC that a machine outside the cluster may have, such as a router. Only on a VXLAN does
- * the cluster know all machines.
+ * Returns why the spec is privileged if it sets a MAC that a machine outside the cluster may have, such as a router. A
+ * VXLAN is exempt, because only there does the cluster know all machines.
  */
 export function whyMacPrivileged(state: ClusterState, { source }: VmSpec): string | undefined {
   if (source.kind === 'flake') return undefined;
@@ -22,7 +22,10 @@ export function whyMacPrivileged(state: ClusterState, { source }: VmSpec): strin
   return mayPose ? 'Its MAC could be that of a machine outside the cluster: let n3x choose it' : undefined;
 }
 
-/** One sentence if the spec names a trunk. No approval counts here, because such a VM can pose as any machine on its VLANs. */
+/**
+ * Returns why the spec is privileged if it uses a trunk network. A project's approvals do not apply, because such a VM
+ * can pose as any machine on the trunk's VLANs.
+ */
 export function whyTrunkPrivileged(state: ClusterState, spec: VmSpec): string | undefined {
   const trunk = wantedAddresses(spec).find(({ network }) => state.table('network').get(network)?.spec.link?.trunk);
   return trunk && `Its network ${trunk.network} is a trunk, which has no filters: use the network of each VLAN instead`;

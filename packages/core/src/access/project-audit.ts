@@ -1,4 +1,7 @@
-/** The part of the audit log that belongs to one project. Stored lines never change, so this works on the way out. */
+/**
+ * Filters and redacts audit lines for the owner of one project. Stored lines never change, so this happens when they
+ * are read.
+ */
 import { findProject } from '../machine/project/find.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { SOCKET_PRINCIPAL } from '../model/user/actor.ts';
@@ -10,7 +13,10 @@ import { HIDDEN } from './hidden-names.ts';
 type Request = Extract<AuditLine, { type: 'change' | 'access' }>;
 type Change = Extract<AuditLine, { type: 'change' }>;
 
-/** Commands whose object is a VM, while their project is that of the data. The two can differ. */
+/**
+ * Commands whose audit line names a VM as its object, but records the project of the volume or backup. The two projects
+ * can differ.
+ */
 const INTO_A_VM: ReadonlySet<string> = new Set(['volumeAttach', 'backupRestore']);
 
 /** The project of a step of an apply, which the log has as `COMMAND:NAME`. Objects of the cluster have none. */
@@ -31,6 +37,7 @@ export function concernsProject(line: Request, project: string): boolean {
   return line.project === project || (line.type === 'change' && projectsNamed(line).includes(project));
 }
 
+/** Whether the sender of a request now has a role in the project. The socket always counts as having one. */
 function hasRole(state: ClusterState, { principal, user, key }: Request, project: string): boolean {
   const grant = state.table('key').get(key)?.grant;
   const ofUser = principal === user ? state.table('user').get(user)?.grants : undefined;
@@ -38,9 +45,9 @@ function hasRole(state: ClusterState, { principal, user, key }: Request, project
 }
 
 /**
- * A line as the owner of a project sees it. Undefined if it is of another project, or of an earlier one with that name.
- * It has no addresses, policies or objects of other projects, and does not name a refused caller without a role there.
- * `atMs` is the line's time.
+ * Redacts a line for the owner of a project. Returns undefined if the line belongs to another project, or to an earlier
+ * project with the same name. The result omits addresses, policies and objects of other projects, and hides a refused
+ * caller who has no role in the project. `atMs` is the line's time.
  */
 export function lineOfProject(
   state: ClusterState,

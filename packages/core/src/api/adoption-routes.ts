@@ -28,13 +28,13 @@ export const foundVmSchema = z.object({
   adoptable: z.boolean(),
   /** Why `vm adopt` cannot take it over; empty when it can. */
   reason: z.string(),
-  /** Its owner in words, when n3x made it for another cluster or another host. */
+  /** Describes its owner, if n3x made it for another cluster or another host. */
   leftBy: z.string().optional(),
 });
 /** A microVM on a host that belongs to no VM of this cluster. */
 export type FoundVmView = z.infer<typeof foundVmSchema>;
 
-/** Something that a deleted microVM left behind on a host. */
+/** An orphan: something that a deleted microVM left behind on a host. */
 export const orphanSchema = z.object({
   kind: z.enum(['process', 'unit', 'unitSettings', 'interface', 'root', 'directory', 'image']),
   /** Its name: a path, a unit, an interface or a process id. */
@@ -49,12 +49,12 @@ export type OrphanView = z.infer<typeof orphanSchema>;
 
 /** A volume on this host that belongs to another cluster or to another host. */
 export const leftVolumeSchema = z.object({
-  /** Its pool and directory. `clean` takes it by this name. */
+  /** Its pool and directory. Pass this name to `clean` to delete it. */
   what: z.string(),
   /** Its name within its VM, if the volume records one. */
   name: z.string().optional(),
   usedBytes: z.int(),
-  /** Its owner in words. */
+  /** A description of its owner. */
   leftBy: z.string(),
   /** The microVM on this host that uses it. */
   usedBy: z.string().optional(),
@@ -64,7 +64,7 @@ export type LeftVolumeView = z.infer<typeof leftVolumeSchema>;
 
 /** Files that n3x did not make, and kept when it removed a VM or a volume from a host. */
 export const setAsideSchema = z.object({
-  /** `clean` takes it by this name, or by its path. */
+  /** Pass this name, or `path`, to `clean` to delete the files. */
   what: z.string(),
   /** The former VM, or the id of the volume, snapshot or image. */
   owner: z.string(),

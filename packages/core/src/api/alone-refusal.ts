@@ -1,4 +1,7 @@
-/** When a host may not run alone. This file has no schema, so that n3xctl can refuse before it asks for consent. */
+/**
+ * Checks whether a host may run alone, without a quorum. This file has no schema, so that n3xctl can refuse before it
+ * asks for consent.
+ */
 import { N3xError } from '../base/errors.ts';
 import type { LocalStatus } from './schemas.ts';
 

@@ -3,22 +3,22 @@ import { z } from 'zod';
 import { auditGapSchema, auditLineSchema } from '../model/user/audit.ts';
 import { routeTable } from './route.ts';
 
-/** Maximum number of lines of the past in one answer. */
+/** Maximum number of past lines in one answer. */
 export const AUDIT_LINES_MAX = 5_000;
 
-const word = z.string().min(1).max(128);
+const shortString = z.string().min(1).max(128);
 const flag = z.union([z.boolean(), z.stringbool()]).default(false);
 const timeMs = z.coerce.number<number>().int().min(0).optional();
 const message = z.string().max(1024);
 
 const filterSchema = z.strictObject({
   /** Also matches the machine keys of a user. */
-  principal: word.optional(),
+  principal: shortString.optional(),
   /** An action like `vm.create`, or its first part. */
-  action: word.optional(),
-  project: word.optional(),
+  action: shortString.optional(),
+  project: shortString.optional(),
   /** The host that took the request. */
-  host: word.optional(),
+  host: shortString.optional(),
   refused: flag,
   sinceMs: timeMs,
   untilMs: timeMs,
@@ -27,11 +27,11 @@ const filterSchema = z.strictObject({
 /** Selects lines. */
 export type AuditFilter = z.infer<typeof filterSchema>;
 
-/** Lines of one host. */
+/** One page of the audit lines of one host. */
 export const auditPageSchema = z.object({
   items: z.array(auditLineSchema),
   /** Pass it as `after` to get the following lines. */
-  cursor: word,
+  cursor: shortString,
   /** Whether the limit has left lines out. */
   more: z.boolean(),
   warnings: z.array(message).max(8),
@@ -46,14 +46,17 @@ const problemSchema = z.object({
 /** Something that is wrong with the audit log of a host. */
 export type AuditProblem = z.infer<typeof problemSchema>;
 
-/** One step of a host's account of its log. Problems come first, then digests and gaps in index order, then the end. */
+/**
+ * One message of the stream in which a host reports on its own audit log for verification. Problems come first, then
+ * digests and gaps in index order, then the end.
+ */
 export const auditProofSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('problem'), problem: problemSchema }),
   z.object({ type: z.literal('digests'), lines: z.array(z.tuple([z.int(), z.string().max(64)])) }),
   z.object({ type: z.literal('gap'), gap: auditGapSchema }),
   z.object({ type: z.literal('end'), through: z.int() }),
 ]);
-/** One step of a host's account of its log. */
+/** One message of the stream in which a host reports on its own audit log for verification. */
 export type AuditProof = z.infer<typeof auditProofSchema>;
 
 const verdictSchema = z.object({

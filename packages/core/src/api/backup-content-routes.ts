@@ -8,7 +8,7 @@ import { READ } from './route-errors.ts';
 const PAGE_MAX = 1000;
 
 const guestFileSchema = z.object({
-  /** Any text. Bytes that are no UTF-8 become U+FFFD. */
+  /** May contain any characters. Bytes that are not valid UTF-8 become U+FFFD. */
   name: z.string(),
   type: z.enum(['file', 'directory', 'link', 'special', 'damaged']),
   bytes: z.number(),
@@ -23,17 +23,17 @@ const guestFileSchema = z.object({
 export type GuestFile = z.infer<typeof guestFileSchema>;
 
 const fileListSchema = z.object({
-  /** What the path leads to. Its name is its whole path, without links. */
+  /** The file that the path resolves to. Its name is the full path, with links resolved. */
   file: guestFileSchema,
   /** A page of its content if it is a directory, sorted by name. */
   files: z.array(guestFileSchema),
   total: z.int(),
-  /** All file systems. `places` says where the guest's tree has them. */
+  /** All file systems. `places` lists their mount points in the guest. */
   filesystems: z.array(z.object({ name: z.string(), type: z.string(), places: z.array(z.string()) })),
-  /** What the directory lacks, because it cannot be read. */
+  /** Describes the entries that are missing from the listing because they cannot be read. */
   notes: z.array(z.string()),
 });
-/** What a path of a guest leads to. */
+/** The file at a path in a guest, with its entries if it is a directory. */
 export type FileList = z.infer<typeof fileListSchema>;
 
 const sourceSchema = z.strictObject({
@@ -49,7 +49,7 @@ export const backupFilesSchema = fileListSchema.extend({ source: sourceSchema, v
 /** A {@link FileList} with its origin. */
 export type BackupFiles = z.infer<typeof backupFilesSchema>;
 
-const placeSchema = sourceSchema.extend({
+const locationSchema = sourceSchema.extend({
   /** Makes the path start at the top of this file system, instead of the guest's root. */
   filesystem: z.string().min(1).max(256).optional(),
   path: z
@@ -80,10 +80,10 @@ export const BACKUP_CONTENT_ROUTES = routeTable('backups', {
     summary: 'List a directory in a backup or a snapshot',
     description: `The first request starts a small guest on the host, so give it a long time limit. ${NEEDS}`,
     access,
-    query: placeSchema.extend({
+    query: locationSchema.extend({
       offset: z.coerce.number().int().min(0).default(0),
       limit: z.coerce.number().int().min(0).max(PAGE_MAX).default(PAGE_MAX),
-      /** Answers only with the error for which the download of this path has just broken off. */
+      /** Returns only the error that has just aborted the download of this path. */
       why: z.literal('broken').optional(),
     }),
     answer: { type: 'json', schema: backupFilesSchema },
@@ -95,7 +95,7 @@ export const BACKUP_CONTENT_ROUTES = routeTable('backups', {
     summary: 'Get a file from a backup or a snapshot',
     description: `A directory comes as a GNU tar archive, whose names you must not trust. After a failure the answer breaks off, and the list of the same path with \`why=broken\` has the error. ${NEEDS}`,
     access,
-    query: placeSchema,
+    query: locationSchema,
     answer: { type: 'bytes', mediaType: 'application/octet-stream' },
     errors,
   },

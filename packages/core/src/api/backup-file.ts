@@ -54,7 +54,7 @@ type BackupRecord = readonly [key: string, value: Uint8Array];
 
 const encoder = new TextEncoder();
 
-function frame(number: number, type: number, content: Uint8Array): Uint8Array {
+function encodeFrame(number: number, type: number, content: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(FRAME_HEAD_BYTES + content.length);
   const view = new DataView(bytes.buffer);
   view.setUint8(0, type);
@@ -82,7 +82,7 @@ function recordBytes([key, value]: BackupRecord): Uint8Array {
   return bytes;
 }
 
-function joined(parts: readonly Uint8Array[], length: number): Uint8Array {
+function concatBytes(parts: readonly Uint8Array[], length: number): Uint8Array {
   const bytes = new Uint8Array(length);
   let at = 0;
   for (const part of parts) {
@@ -96,24 +96,24 @@ function joined(parts: readonly Uint8Array[], length: number): Uint8Array {
 export function* writeBackup(header: BackupHeader, records: Iterable<BackupRecord>): Generator<Uint8Array> {
   let number = 0;
   yield encoder.encode(BACKUP_MAGIC);
-  yield frame(number++, TYPES.header, encoder.encode(JSON.stringify(header)));
+  yield encodeFrame(number++, TYPES.header, encoder.encode(JSON.stringify(header)));
   let parts: Uint8Array[] = [];
-  let held = 0;
+  let frameBytes = 0;
   let count = 0;
   let bytes = 0;
   for (const record of records) {
     const part = recordBytes(record);
     parts.push(part);
-    held += part.length;
+    frameBytes += part.length;
     bytes += part.length;
     count++;
-    if (held < FRAME_BYTES) continue;
-    yield frame(number++, TYPES.records, joined(parts, held));
+    if (frameBytes < FRAME_BYTES) continue;
+    yield encodeFrame(number++, TYPES.records, concatBytes(parts, frameBytes));
     parts = [];
-    held = 0;
+    frameBytes = 0;
   }
-  if (parts.length > 0) yield frame(number++, TYPES.records, joined(parts, held));
-  yield frame(number, TYPES.trailer, encoder.encode(JSON.stringify({ records: count, bytes })));
+  if (parts.length > 0) yield encodeFrame(number++, TYPES.records, concatBytes(parts, frameBytes));
+  yield encodeFrame(number, TYPES.trailer, encoder.encode(JSON.stringify({ records: count, bytes })));
 }
 
 /** Options of {@link BackupReader}. */
@@ -129,9 +129,9 @@ export class BackupReader {
   readonly #options: BackupReaderOptions;
   #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
-  #taken = 0;
-  #begun = false;
-  #number = 0;
+  #consumedBytes = 0;
+  #hasReadMagic = false;
+  #frameNumber = 0;
   #header: BackupHeader | undefined;
   #records = 0;
   #bytes = 0;
@@ -159,50 +159,51 @@ export class BackupReader {
     if (bytes.length === 0) return;
     this.#waiting.push(bytes);
     this.#waitingBytes += bytes.length;
-    while (this.#step());
+    while (this.#readNext());
   }
 
   /** Ends the input and returns the header. Throws `N3X_CORRUPT` when the backup is incomplete. */
   end(): BackupHeader {
-    if (!this.#begun) throw this.#noBackup();
+    if (!this.#hasReadMagic) throw this.#notABackupError();
     if (!this.#ended || this.#header === undefined || this.#waitingBytes > 0) {
-      throw this.#damaged(this.#ended ? 'has extra bytes after its end' : 'is cut short');
+      throw this.#corruptError(this.#ended ? 'has extra bytes after its end' : 'is cut short');
     }
     return this.#header;
   }
 
-  #step(): boolean {
-    if (!this.#begun) {
+  /** Consumes the magic or one frame. Returns false if more input is needed. */
+  #readNext(): boolean {
+    if (!this.#hasReadMagic) {
       const magic = this.#peek(BACKUP_MAGIC.length);
       if (magic === undefined) return false;
-      if (!encoder.encode(BACKUP_MAGIC).every((byte, i) => byte === magic[i])) throw this.#noBackup();
-      this.#take(BACKUP_MAGIC.length);
-      this.#begun = true;
+      if (!encoder.encode(BACKUP_MAGIC).every((byte, i) => byte === magic[i])) throw this.#notABackupError();
+      this.#consume(BACKUP_MAGIC.length);
+      this.#hasReadMagic = true;
       return true;
     }
     const head = this.#peek(FRAME_HEAD_BYTES);
     if (head === undefined) return false;
-    if (this.#ended) throw this.#damaged('has extra bytes after its end');
+    if (this.#ended) throw this.#corruptError('has extra bytes after its end');
     const view = new DataView(head.buffer, head.byteOffset, head.byteLength);
     const type = view.getUint8(0);
     const length = view.getUint32(1);
     const crc = view.getUint32(5);
-    if (length > FRAME_BYTES_MAX) throw this.#damaged('is damaged');
+    if (length > FRAME_BYTES_MAX) throw this.#corruptError('is damaged');
     const whole = this.#peek(FRAME_HEAD_BYTES + length);
     if (whole === undefined) return false;
     const content = whole.subarray(FRAME_HEAD_BYTES);
-    if (frameCrc(this.#number, type, content) !== crc) throw this.#damaged('is damaged');
-    this.#number++;
-    this.#frame(type, content);
-    this.#take(FRAME_HEAD_BYTES + length);
+    if (frameCrc(this.#frameNumber, type, content) !== crc) throw this.#corruptError('is damaged');
+    this.#frameNumber++;
+    this.#readFrame(type, content);
+    this.#consume(FRAME_HEAD_BYTES + length);
     return true;
   }
 
-  #frame(type: number, content: Uint8Array): void {
+  #readFrame(type: number, content: Uint8Array): void {
     if (type === TYPES.header && this.#header === undefined) this.#readHeader(content);
     else if (type === TYPES.records && this.#header !== undefined) this.#readRecords(content);
     else if (type === TYPES.trailer && this.#header !== undefined) this.#readTrailer(content);
-    else throw this.#damaged('has its parts in the wrong order');
+    else throw this.#corruptError('has its parts in the wrong order');
   }
 
   #readHeader(content: Uint8Array): void {
@@ -215,7 +216,7 @@ export class BackupReader {
       );
     }
     const header = backupHeaderSchema.safeParse(value);
-    if (!header.success) throw this.#damaged('has an unreadable header');
+    if (!header.success) throw this.#corruptError('has an unreadable header');
     this.#header = header.data;
   }
 
@@ -227,7 +228,7 @@ export class BackupReader {
       const keyEnd = at + 2 + (at + 2 <= content.length ? view.getUint16(at) : content.length);
       const valueAt = keyEnd + 4;
       const valueEnd = valueAt <= content.length ? valueAt + view.getUint32(keyEnd) : content.length + 1;
-      if (valueEnd > content.length) throw this.#damaged('has a truncated record');
+      if (valueEnd > content.length) throw this.#corruptError('has a truncated record');
       this.#records++;
       this.#bytes += valueEnd - at;
       this.#options.onRecord?.([decoder.decode(content.subarray(at + 2, keyEnd)), content.slice(valueAt, valueEnd)]);
@@ -238,7 +239,7 @@ export class BackupReader {
   #readTrailer(content: Uint8Array): void {
     const trailer = trailerSchema.safeParse(this.#json(content));
     if (!trailer.success || trailer.data.records !== this.#records || trailer.data.bytes !== this.#bytes) {
-      throw this.#damaged('does not match the totals at its end');
+      throw this.#corruptError('does not match the totals at its end');
     }
     this.#ended = true;
   }
@@ -247,7 +248,7 @@ export class BackupReader {
     try {
       return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(content));
     } catch {
-      throw this.#damaged('is damaged');
+      throw this.#corruptError('is damaged');
     }
   }
 
@@ -257,28 +258,28 @@ export class BackupReader {
     const [first] = this.#waiting;
     if (first === undefined) return length === 0 ? new Uint8Array() : undefined;
     if (first.length >= length) return first.subarray(0, length);
-    const all = joined(this.#waiting, this.#waitingBytes);
+    const all = concatBytes(this.#waiting, this.#waitingBytes);
     this.#waiting = [all];
     return all.subarray(0, length);
   }
 
-  #take(length: number): void {
+  #consume(length: number): void {
     this.#peek(length);
     const [first, ...rest] = this.#waiting;
     if (first === undefined) return;
     this.#waiting = first.length === length ? rest : [first.subarray(length), ...rest];
     this.#waitingBytes -= length;
-    this.#taken += length;
+    this.#consumedBytes += length;
   }
 
-  #noBackup(): N3xError {
+  #notABackupError(): N3xError {
     return new N3xError(ERROR_CODES.invalid, `${this.#options.name} is not a backup of an n3x cluster`);
   }
 
-  #damaged(what: string): N3xError {
+  #corruptError(what: string): N3xError {
     return new N3xError(
       ERROR_CODES.corrupt,
-      `the backup ${this.#options.name} ${what} (at byte ${this.#taken}): use another one`,
+      `the backup ${this.#options.name} ${what} (at byte ${this.#consumedBytes}): use another one`,
     );
   }
 }

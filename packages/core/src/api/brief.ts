@@ -1,4 +1,4 @@
-/** The short form of a VM, for tables of thousands. */
+/** Defines the short form of a VM's view, for lists of thousands of VMs. */
 import { z } from 'zod';
 import { revisionStateSchema } from '../model/vm/revision.ts';
 import { vmStatusSchema } from '../model/vm/vm.ts';
@@ -18,9 +18,12 @@ export const vmBriefSchema = vmViewSchema
     addresses: z.array(z.string()).optional(),
     /** Absent if it has no forwarded port. */
     ports: vmViewSchema.shape.ports.optional(),
-    /** Its newest good backup, in ms since 1970, and what is amiss. Absent if it has neither volumes nor backups. */
+    /**
+     * The time of its newest good backup, in ms since 1970, and any problem with its backups. Absent if it has neither
+     * volumes nor backups.
+     */
     backup: z.object({ atMs: z.number().nullable(), problem: z.enum(['failed', 'late']).optional() }).optional(),
-    /** When its move began, and how far a live one is, for display. */
+    /** When its migration began, and the progress of a live migration, for display. */
     move: z.object({ sinceMs: z.number(), text: z.string() }).optional(),
     /** The state of its latest build. */
     revision: z.object({ state: revisionStateSchema }).optional(),

@@ -27,7 +27,7 @@ export const CLONE_ROUTES = routeTable('vms', {
       to,
       /** Name or id of a snapshot of the source. Default: its present data. */
       snapshot: nameSchema.optional(),
-      /** Default: the host with the data, or else another host with room. */
+      /** Default: the host with the data, or else another host with free capacity. */
       host: nameSchema.optional(),
       /** Default: those of the source, without its MACs and addresses. */
       interfaces: z.array(interfaceSchema).max(INTERFACES_MAX).optional(),
@@ -51,7 +51,9 @@ export const CLONE_ROUTES = routeTable('vms', {
     query: changeQuerySchema,
     body: z.strictObject({
       to,
-      /** Renames it although a collection or a policy has its name. For a policy, that needs `policy.set`. */
+      /**
+       * Renames the VM even if a collection or a policy refers to it by name. For a policy, that needs `policy.set`.
+       */
       force: z.boolean().default(false),
     }),
     answer: { type: 'json', schema: vmChangeResponseSchema },

@@ -24,7 +24,10 @@ export const clusterRestoreViewSchema = z.object({
   clusterName: z.string(),
   /** The name of the repository in the restored cluster. */
   target: z.string(),
-  /** Absent if an earlier request has restored it. `secrets` counts the secrets that the key has opened. */
+  /**
+   * Absent if an earlier request has already restored the state. `secrets` counts the secrets that the key has
+   * decrypted.
+   */
   state: z.object({ id: z.string(), atMs: z.number(), vms: z.int(), secrets: z.int() }).optional(),
   notes: z.array(z.string()),
 });

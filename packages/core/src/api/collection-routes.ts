@@ -1,4 +1,4 @@
-/** Routes that keep a cluster in files: plan, apply and export. */
+/** Routes that manage a cluster's objects from declarative files: plan, apply and export. */
 import { z } from 'zod';
 import { ERROR_CODES } from '../base/errors.ts';
 import { scheduleSettingsSchema } from '../model/backup/backup-schedule.ts';
@@ -19,13 +19,13 @@ import { CHANGE, READ } from './route-errors.ts';
 import { changeResponseSchema, listSchema, readQuerySchema, vmCreateRequestSchema } from './schemas.ts';
 import { setCreateRequestSchema } from './set-routes.ts';
 
-/** Absent: a new object runs, and an existing one stays as it is. */
+/** If absent, a new object is started, and an existing object keeps its power state. */
 const power = powerSchema.optional();
 
-/** Changes that need a restart wait for the next start. This is no setting of the VM, so an export lacks it. */
+/** Defers changes that need a restart to the next start. This is not a setting of the VM, so exports omit it. */
 const atNextStart = z.boolean().optional();
 
-/** Settings of a VM beside its spec. A setting that a file leaves out stays as it is. */
+/** Settings of a VM outside its spec. A setting that a file omits stays unchanged. */
 const vmSettings = {
   protected: z.literal(true).optional(),
   /** Replicas, scheduled snapshots and backups, by the name of the volume. */
@@ -56,8 +56,8 @@ export function isNamedInProject(kind: unknown): boolean {
   return kind === 'vm' || kind === 'vmset' || kind === 'image' || kind === 'backupschedule';
 }
 
-/** The positions of the first two objects with one name. VMs share their names with sets. */
-export function firstTwins(objects: readonly Pick<Declaration, 'kind' | 'name'>[]): [number, number] | undefined {
+/** Returns the positions of the first two objects with the same kind and name. VMs and sets share one namespace. */
+export function firstDuplicate(objects: readonly Pick<Declaration, 'kind' | 'name'>[]): [number, number] | undefined {
   const seen = new Map<string, number>();
   for (const [at, { kind, name }] of objects.entries()) {
     const key = `${kind === 'vmset' ? 'vm' : kind} ${name}`;
@@ -73,7 +73,7 @@ const planRequestSchema = z.strictObject({
     .array(declarationSchema)
     .max(DECLARED_MAX)
     .superRefine((objects, context) => {
-      const twins = firstTwins(objects);
+      const twins = firstDuplicate(objects);
       if (twins === undefined) return;
       context.addIssue({ code: 'custom', path: [twins[1], 'name'], message: `objects[${twins[0]}] has the same name` });
     }),
@@ -87,10 +87,10 @@ const planRequestSchema = z.strictObject({
     .max(DECLARED_MAX)
     .optional(),
 });
-/** What a collection should be. */
+/** The desired content of a collection. */
 export type PlanRequest = z.infer<typeof planRequestSchema>;
 
-/** Identifies a plan with the state that it relies on. */
+/** Identifies a plan together with the state that it was computed from. */
 export const planIdSchema = z.string().regex(/^[0-9a-f]{14}$/, 'the id of a plan has 14 hex digits');
 
 const plannedSchema = z.object({

@@ -22,11 +22,13 @@ export const deviceViewSchema = deviceSchema.omit({ formerClaims: true }).extend
       /** The VM. */
       usedBy: z.string(),
       host: z.string().nullable(),
-      /** `waits`: it has no host. `arrives`: it is moving there. `leaves`: its process there may not have ended. */
+      /**
+       * `waits`: the VM has no host. `arrives`: it is moving to `host`. `leaves`: its process on `host` may still run.
+       */
       state: z.enum(['holds', 'waits', 'arrives', 'leaves']),
     }),
   ),
-  /** With `check=true`: why no VM could start with it on the host that answers. */
+  /** With `check=true`: why no VM could start with this device on the host that answers. */
   problem: z.string().optional(),
 });
 /** A device as clients see it. */
@@ -42,7 +44,7 @@ const hardwareSchema = z.object({
   /** Its IOMMU group. */
   group: z.int().nullable(),
   driver: z.string().nullable(),
-  /** Why no VM can have it. */
+  /** Why it cannot be passed through to a VM. */
   refusal: z.string().nullable(),
   /** The device that maps it. */
   device: z.string().nullable(),
@@ -56,7 +58,7 @@ export const hostDevicesSchema = z.object({
   items: z.array(hardwareSchema),
   /** Shared folders must lie in one of these. */
   shareRoots: z.array(z.string()),
-  /** The devices that it maps, and that no VM could start with now. */
+  /** The devices mapped on this host that no VM could start with now. */
   problems: z.array(z.object({ device: z.string(), message: z.string() })),
 });
 /** What a host can give to VMs. */
@@ -84,7 +86,7 @@ export const mapRequestSchema = z
     folder: folderSchema.optional(),
     /** Projects to add. Default for a new device: `default`. */
     projects: deviceFields.projects.optional(),
-    /** Allows a change of the mapping that the host has. */
+    /** Allows replacing the host's existing mapping. */
     replace: z.boolean().optional(),
   })
   .refine(({ pci, usb, folder }) => [pci, usb, folder].filter(Boolean).length === 1, 'name one of pci, usb and folder')
@@ -101,7 +103,7 @@ export type MapRequest = z.infer<typeof mapRequestSchema>;
 
 const params = z.strictObject({ name: deviceNameSchema });
 const changed = { type: 'json', schema: changeResponseSchema } as const;
-const EDIT = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
+const EDIT_ERRORS = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
 
 /** Routes of devices, by operation id. */
 export const DEVICE_ROUTES = routeTable('devices', {
@@ -144,7 +146,7 @@ export const DEVICE_ROUTES = routeTable('devices', {
     params: params.extend({ host: nameSchema }),
     body: mapRequestSchema,
     answer: { type: 'json', schema: changeResponseSchema.extend({ mapping: mappingSchema }) },
-    errors: [...EDIT, 'N3X_UNREACHABLE'],
+    errors: [...EDIT_ERRORS, 'N3X_UNREACHABLE'],
   },
   setDevice: {
     method: 'POST',
@@ -154,7 +156,7 @@ export const DEVICE_ROUTES = routeTable('devices', {
     params,
     body: z.strictObject({ grant: deviceFields.projects.default([]), revoke: deviceFields.projects.default([]) }),
     answer: changed,
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
   deleteDevice: {
     method: 'DELETE',
@@ -165,6 +167,6 @@ export const DEVICE_ROUTES = routeTable('devices', {
     params,
     query: z.strictObject({ host: nameSchema.optional() }),
     answer: changed,
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
 });

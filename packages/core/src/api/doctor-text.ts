@@ -1,4 +1,4 @@
-/** Findings as text, the same from n3xctl and from n3xd. */
+/** Formats the findings of `doctor` as text. n3xctl and n3xd both use it. */
 import type { Examination, Finding } from './doctor-routes.ts';
 
 /** The statuses, from the worst to the best. */
@@ -15,15 +15,15 @@ export function examinationText(
   options: { readonly hidesOk?: boolean; readonly paint?: (status: Finding['status'], text: string) => string } = {},
 ): string {
   const plain = (text: string) => text.replaceAll(/\p{Cc}+/gu, ' ');
-  const having = (status: Finding['status']) => findings.filter((one) => one.status === status);
+  const withStatus = (status: Finding['status']) => findings.filter((one) => one.status === status);
   const lines = STATUSES.toReversed()
-    .flatMap((status) => (status === 'ok' && options.hidesOk === true ? [] : having(status)))
+    .flatMap((status) => (status === 'ok' && options.hidesOk === true ? [] : withStatus(status)))
     .flatMap(({ id, status, message, remedy }) => [
       `${options.paint?.(status, status.padEnd(7)) ?? status.padEnd(7)}  ${id.padEnd(13)}  ${plain(message)}`,
       ...(remedy === '' ? [] : [`${' '.repeat(24)}$ ${plain(remedy)}`]),
     ]);
   const counts = STATUSES.flatMap((status) =>
-    having(status).length === 0 ? [] : `${having(status).length} ${status}`,
+    withStatus(status).length === 0 ? [] : `${withStatus(status).length} ${status}`,
   );
   const summary = `host ${plain(host)}: ${counts.join(', ')}`;
   return `${(options.hidesOk === true ? [summary, ...lines] : [...lines, '', summary]).join('\n')}\n`;

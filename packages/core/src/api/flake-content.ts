@@ -1,4 +1,7 @@
-/** What a flake declares. n3xd asks n3xctl for it, with JSON on standard input and output. */
+/**
+ * The protocol by which n3xd asks n3xctl what a flake declares. Question and answer are JSON on standard input and
+ * output.
+ */
 import { z } from 'zod';
 import { sourceRefsSchema } from '../model/cluster/sources.ts';
 import { collectionNameSchema, DECLARED_MAX } from '../model/collection/collection.ts';
@@ -25,7 +28,7 @@ export type FlakeContent = z.infer<typeof flakeContentSchema>;
 /** What n3xd asks. */
 export const flakeQuestionSchema = z.strictObject({
   flake: flakeRefSchema,
-  /** The program `nix`. */
+  /** The `nix` executable. */
   nix: z.string(),
   timeoutMs: z.number().positive(),
   /** The cluster's VMs and sets. */

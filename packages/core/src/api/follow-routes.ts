@@ -25,7 +25,7 @@ export const followViewSchema = z.object({
   modifiedIndex: z.int(),
   createdAtMs: z.number(),
   settings: followSettingsSchema,
-  /** The name of the key whose rights it has; null if that key is gone. */
+  /** The name of the API key whose rights the follow uses; null if that key no longer exists. */
   key: z.string().nullable(),
   /**
    * `fetching`: it has not dealt with the head of the branch yet. `current`: that head is deployed. `waiting`: a commit is
@@ -34,61 +34,68 @@ export const followViewSchema = z.object({
   state: z.enum(['fetching', 'current', 'waiting', 'deploying', 'returning', 'failed', 'blocked', 'paused']),
   /** What it does, what it waits for, or what has failed, in one line. Empty when all is well. */
   message: z.string(),
-  /** What the commit on its way waits for. `rollout` is somebody else's rollout, and `hosts` its own. */
+  /**
+   * What the pending commit waits for. `rollout` means an unrelated rollout, and `hosts` means the follow's own
+   * rollout.
+   */
   waitsOn: z.enum(['resume', 'key', 'git', 'rollout', 'builds', 'approval', 'window', 'hosts', 'guests']).nullable(),
   /** The last commit that was deployed completely. */
   deployed: namedCommitSchema.extend({ atMs: z.number() }).nullable(),
-  /** The commit on its way. */
+  /** The pending commit: planned, or being deployed. */
   change: namedCommitSchema
     .extend({ sinceMs: z.number(), hasBegun: z.boolean(), rollout: nameSchema.nullable() })
     .nullable(),
   /** The commit that a user can approve now: for its deletions or empty volumes, or because it has rewritten the history. */
   approval: z.object({ commit: commitSchema, reason: z.enum(['deletes', 'rewritten', 'startsEmpty']) }).nullable(),
-  /** The present opening of its window, or else the next one. */
+  /** The current opening of its deployment window, or else the next opening. */
   opening: openingSchema.nullable(),
-  /** What became of its last commits, oldest first. */
+  /** The outcomes of its latest commits, oldest first. */
   outcomes: z.array(outcomeSchema),
 });
 /** A follow as clients see it. */
 export type FollowView = z.infer<typeof followViewSchema>;
 
-const placeSchema = z.object({
+/** The fields that the hosts and the objects of a follow have in common. */
+const deployedItemSchema = z.object({
   name: z.string(),
-  /** The commit whose configuration it has got; null if it has got none. */
+  /** The commit whose configuration it has received; null if it has received none. */
   commit: commitSchema.nullable(),
   /** How it differs from that commit, in one line; null without drift. */
   drift: z.string().nullable(),
-  /** Set while a commit has left it behind. `message` says why, and what ends that. */
+  /** Set while it lags behind a commit. `message` says why, and how it catches up. */
   behind: z.object({ sinceMs: z.number(), message: z.string() }).optional(),
 });
 
 /** A follow with its hosts and objects. */
 export const followDetailSchema = followViewSchema.extend({
   hosts: z.array(
-    placeSchema.extend({
-      /** Its part in the rollout of the commit on its way. */
+    deployedItemSchema.extend({
+      /** Its step in the rollout of the pending commit. */
       pending: z.object({ step: rolloutStepSchema, way: rolloutModeSchema.nullable() }).nullable(),
     }),
   ),
   objects: z.array(
-    placeSchema.extend({
+    deployedItemSchema.extend({
       kind: z.enum(DECLARED_KINDS),
       collection: collectionNameSchema,
-      /** What the commit on its way has yet to do to it. `interrupts` waits for the window, `deletes` and `startsEmpty` for an approval. */
+      /**
+       * What the pending commit has yet to do to the object. `interrupts` waits for the window. `deletes` and
+       * `startsEmpty` wait for an approval.
+       */
       pending: followItemSchema
         .pick({ action: true, fields: true, startsEmpty: true })
         .extend({ interrupts: z.boolean(), deletes: z.boolean() })
         .nullable(),
     }),
   ),
-  /** The notes of the commit on its way, and of the last one that had some. */
+  /** The notes of the pending commit, and of the last commit that had notes. */
   notes: z.array(followNoteSchema.extend({ commit: commitSchema })).optional(),
 });
 /** A follow with its hosts and objects. */
 export type FollowDetail = z.infer<typeof followDetailSchema>;
 
 const { shape } = followSettingsSchema;
-/** A machine key, whose rights the follow has. */
+/** The machine key whose rights the follow uses. */
 const key = keyReferenceSchema.optional();
 const params = z.strictObject({ name: nameSchema });
 const change = {

@@ -1,4 +1,4 @@
-/** Routes that say what would happen without a host. `routes.ts` joins them with all others. */
+/** Routes that forecast what would happen if a host died or were drained. `routes.ts` joins them with all others. */
 import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
 import { routeTable } from './route.ts';
@@ -32,12 +32,12 @@ export type VmFate = z.infer<typeof vmFateSchema>;
 
 const resourcesSchema = z.object({ vcpu: z.int(), memoryMib: z.int() });
 
-/** The forecast for one host in short. It counts only the VMs that the caller sees. */
+/** A summary of the forecast for one host. It counts only the VMs that the caller may see. */
 const hostCoverageSchema = z.object({
   host: z.string(),
   /**
-   * The worst consequence. `quorum`: the cluster stops. `uncovered`: a VM finds no room. `bound`: a VM is bound to the
-   * host by its data or its spec. `covered`: every VM runs again.
+   * The worst consequence. `quorum`: the cluster stops. `uncovered`: no other host has capacity for a VM. `bound`: a VM
+   * is bound to the host by its data or its spec. `covered`: every VM runs again.
    */
   verdict: z.enum(['quorum', 'uncovered', 'bound', 'covered']),
   /** The verdict in one sentence. */
@@ -45,7 +45,7 @@ const hostCoverageSchema = z.object({
   /** Affected VMs. `total` is the sum of the others. */
   counts: z.object({ total: z.int(), moves: z.int(), bound: z.int(), noRoom: z.int(), noQuorum: z.int() }),
 });
-/** The forecast for one host in short. */
+/** A summary of the forecast for one host. */
 export type HostCoverage = z.infer<typeof hostCoverageSchema>;
 
 /** The state that a forecast is about: its index, and the wall clock at which it was read. */
@@ -62,9 +62,9 @@ const hostForecastSchema = hostCoverageSchema.extend({
   vms: z.array(vmFateSchema),
   /** The hosts that take VMs, as they are afterwards. */
   hosts: z.array(z.object({ name: z.string(), used: resourcesSchema, capacity: resourcesSchema })),
-  /** What is tight afterwards, one sentence each. */
+  /** The shortages that would remain afterwards, one sentence each. */
   tight: z.array(z.string()),
-  /** What the forecast takes for granted, one sentence each. */
+  /** The assumptions of the forecast, one sentence each. */
   assumed: z.array(z.string()),
   ...basis,
 });
@@ -80,7 +80,7 @@ const coverageSchema = z.object({
   hosts: z.array(hostCoverageSchema),
   ...basis,
 });
-/** What the death of any one host would cost. */
+/** The consequences of each single host's failure. */
 export type Coverage = z.infer<typeof coverageSchema>;
 
 /** The routes by operation id. */

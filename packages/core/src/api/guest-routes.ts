@@ -1,4 +1,7 @@
-/** What a guest says about itself. Its host asks it on request. Nothing of it goes into the log, or into a decision. */
+/**
+ * The route that returns a guest's report about itself. The VM's host queries the guest agent on request. The report
+ * never enters the log, and no decision depends on it.
+ */
 import { z } from 'zod';
 import { vmNameSchema } from '../model/vm/vm-name.ts';
 import { routeTable } from './route.ts';
@@ -6,7 +9,7 @@ import { READ } from './route-errors.ts';
 
 /** Maximum number of items of a list in a report. */
 export const GUEST_LIST_MAX = 64;
-/** Maximum length of a text in a report. */
+/** Maximum length of a string in a report. */
 export const GUEST_TEXT_MAX = 256;
 
 const text = z
@@ -16,9 +19,9 @@ const text = z
 const space = z.object({ totalBytes: z.number().min(0), freeBytes: z.number().min(0) });
 const list = <Item extends z.ZodType>(item: Item) => z.array(item).max(GUEST_LIST_MAX).optional();
 
-/** A field is absent if the guest does not tell it. */
+/** A field is absent if the guest does not report it. */
 const guestReportSchema = z.object({
-  /** Why the agent has said nothing, or not all. `NotAsked`: the VM's host gave no answer. */
+  /** Why the guest agent's report is missing or incomplete. `NotAsked`: the VM's host did not answer. */
   problem: z
     .object({
       code: z.enum(['NoPort', 'NoAgent', 'Busy', 'Paused', 'NoAnswer', 'BadAnswer', 'NotAsked']),
@@ -34,10 +37,12 @@ const guestReportSchema = z.object({
   fileSystems: list(space.extend({ mountPoint: text, type: text })),
   /** Caches that the guest can drop count as free. */
   memory: space.optional(),
-  /** Its clock minus its host's. */
+  /** The guest's clock minus the host's clock. */
   clockOffsetMs: z.number().optional(),
   rootKeys: list(z.object({ fingerprint: text, comment: text, isInSpec: z.boolean() })),
-  /** Of an image-based VM: whether it has the keys of its spec, and none that was removed from that. */
+  /**
+   * For an image-based VM: whether the guest has all ssh keys of its spec, and none that were removed from the spec.
+   */
   login: z.object({ isConfirmed: z.boolean(), message: text }).optional(),
 });
 /** What a guest says about itself. */

@@ -4,11 +4,11 @@ import { nameSchema } from '../model/names.ts';
 import { routeTable } from './route.ts';
 import { READ } from './route-errors.ts';
 
-/** What a host found about the way to another host. */
+/** The result of probing the path to one other host. */
 const reachSchema = z.object({
   /** The other host. */
   to: z.string(),
-  /** Largest packet in bytes that arrives there, up to the largest one of the network; 0 when none does. */
+  /** Size in bytes of the largest packet that arrives there, up to the network's maximum; 0 if no packet arrives. */
   bytes: z.int(),
   /** What is wrong, in one line. Empty when nothing is. */
   problem: z.string(),
@@ -18,7 +18,7 @@ const reachSchema = z.object({
 export const networkCheckSchema = z.object({
   host: z.string(),
   items: z.array(reachSchema),
-  /** What else is wrong, one line each: its own links, the router, duplicate addresses, other DHCP servers. */
+  /** Other problems, one line each: the host's own links, the router, duplicate addresses, other DHCP servers. */
   problems: z.array(z.string()),
   /** What does no harm, but is worth knowing. */
   notes: z.array(z.string()),

@@ -58,9 +58,9 @@ export const systemDifferencesSchema = z.object({
 export type SystemDifferences = z.infer<typeof systemDifferencesSchema>;
 
 /**
- * A way in which a host is not as it should be. `flake`: it runs another system than its flake describes. `switched`:
- * somebody has switched it since its last rollout. `next`: the next boot starts another system. `reboot`: parts of its
- * system wait for a reboot.
+ * One kind of drift of a host. `flake`: its running system differs from the one that its flake describes. `switched`:
+ * somebody has switched it since its last rollout. `next`: the next boot starts a different system. `reboot`: parts of
+ * its system wait for a reboot.
  */
 export const driftSchema = z.object({
   kind: z.enum(['flake', 'switched', 'next', 'reboot']),
@@ -68,7 +68,7 @@ export const driftSchema = z.object({
   message: z.string(),
 });
 
-/** Whether a host is as it should be. */
+/** A host's drift: how its system differs from the intended one. */
 export const hostDriftSchema = z.object({
   host: z.string(),
   running: systemPathSchema,
@@ -82,7 +82,7 @@ export const hostDriftSchema = z.object({
   problem: z.string(),
   items: z.array(driftSchema),
 });
-/** Whether a host is as it should be. */
+/** A host's drift: how its system differs from the intended one. */
 export type HostDrift = z.infer<typeof hostDriftSchema>;
 
 /** Error codes of requests that the host itself answers. */

@@ -30,7 +30,7 @@ export const imageViewSchema = z.object({
   source: z.string(),
   /** Null until it is ready for the first time. */
   content: z.object(imageContentSchema.shape).nullable(),
-  /** For an image from a VM: the moment of its data. */
+  /** For an image from a VM: when its data was captured. */
   moment: z.object(momentSchema.shape).optional(),
   /** For an image from the first disk of a VM: the machine that it ran on. `n3xctl vm create` takes its defaults from it. */
   machine: z.object(imageMachineSchema.shape).optional(),
@@ -55,8 +55,8 @@ export const imageViewSchema = z.object({
 export type ImageView = z.infer<typeof imageViewSchema>;
 
 const params = z.strictObject({ name: vmNameSchema });
-const FIND = [...READ, 'N3X_NOT_FOUND'] as const;
-const EDIT = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
+const LOOKUP_ERRORS = [...READ, 'N3X_NOT_FOUND'] as const;
+const EDIT_ERRORS = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
 
 /** Routes of images, by operation id. */
 export const IMAGE_ROUTES = routeTable('images', {
@@ -67,7 +67,7 @@ export const IMAGE_ROUTES = routeTable('images', {
     access: { action: 'read', resource: 'image', verb: 'list', anywhere: true },
     query: readQuerySchema.extend({ project: projectNameSchema.optional() }),
     answer: { type: 'json', schema: listSchema(imageViewSchema) },
-    errors: FIND,
+    errors: LOOKUP_ERRORS,
   },
   getImage: {
     method: 'GET',
@@ -77,7 +77,7 @@ export const IMAGE_ROUTES = routeTable('images', {
     params,
     query: readQuerySchema,
     answer: { type: 'json', schema: imageViewSchema },
-    errors: FIND,
+    errors: LOOKUP_ERRORS,
   },
   createImage: {
     method: 'PUT',
@@ -93,7 +93,7 @@ export const IMAGE_ROUTES = routeTable('images', {
     privateBody:
       'the body must be JSON like {"source": {"type": "url", "url": "https://HOST/PATH"}}, with %23, %2F and %3F for #, / and ? in a password: GET /openapi.json has all fields',
     answer: { type: 'json', schema: changeResponseSchema.extend({ image: imageViewSchema, ...noteShape }) },
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
   openImageUpload: {
     method: 'GET',
@@ -103,7 +103,7 @@ export const IMAGE_ROUTES = routeTable('images', {
     access: { action: 'write', resource: 'image', verb: 'create' },
     params,
     answer: { type: 'upgrade', protocol: UPLOAD_UPGRADE },
-    errors: [...FIND, 'N3X_CONFLICT', 'N3X_UNREACHABLE', 'N3X_STORAGE'],
+    errors: [...LOOKUP_ERRORS, 'N3X_CONFLICT', 'N3X_UNREACHABLE', 'N3X_STORAGE'],
   },
   deleteImage: {
     method: 'DELETE',
@@ -114,6 +114,6 @@ export const IMAGE_ROUTES = routeTable('images', {
     params,
     query: z.strictObject({ id: imageIdSchema.optional() }),
     answer: { type: 'json', schema: changeResponseSchema },
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
 });

@@ -1,4 +1,7 @@
-/** The text of a key: `n3xk_<id>_<secret><checksum>`, all in hex. The prefix and the checksum let scanners find leaks. */
+/**
+ * Formats and parses API keys: `n3xk_<id>_<secret><checksum>`, all in hex. The prefix and the checksum let scanners
+ * find leaks.
+ */
 import { crc32 } from '../base/crc32.ts';
 
 /** Number of random bytes in a secret. The cluster stores the SHA-256 of these bytes. */
@@ -17,7 +20,7 @@ export function keyText({ id, secret }: KeyParts): string {
   return text + sum.toString(16).padStart(8, '0');
 }
 
-/** Undefined when the text is not a key, or has a typo. */
+/** Splits a key into its parts. Returns undefined if the string is not a key, or its checksum is wrong. */
 export function parseKey(text: string): KeyParts | undefined {
   const [, id, secret] = /^n3xk_([0-9a-f]{16})_([0-9a-f]{64})[0-9a-f]{8}$/.exec(text) ?? [];
   return id !== undefined && secret !== undefined && keyText({ id, secret }) === text ? { id, secret } : undefined;

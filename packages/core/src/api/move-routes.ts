@@ -21,7 +21,10 @@ export const drainRequestSchema = z.strictObject({
   parallel: drainParallelSchema.optional(),
   /** Seconds from now after which the drain ends, finished or not. */
   deadlineSeconds: z.int().min(1).max(DRAIN_DEADLINE_MAX_SECONDS).optional(),
-  /** The unreachable host is off, so its VMs do not wait for their grace. If it is on, they may run twice. */
+  /**
+   * Asserts that the unreachable host is powered off, so its VMs do not wait for their grace period. If the host is on,
+   * they may run twice.
+   */
   hostIsOff: z.boolean().optional(),
 });
 
@@ -57,7 +60,7 @@ export const drainViewSchema = z.object({
 /** Progress of a drain. */
 export type DrainView = z.infer<typeof drainViewSchema>;
 
-const planned = {
+const plannedMoveFields = {
   name: vmNameSchema,
   uid: z.string().min(1).max(64),
   /** Epoch of the assignment that the plan was based on. */
@@ -69,7 +72,7 @@ const planned = {
 export const rebalancePlanSchema = z.object({
   moves: z.array(
     z.object({
-      ...planned,
+      ...plannedMoveFields,
       from: z.string(),
       to: z.string(),
       /** How many points the new host scores higher. The strategy alone gives up to 100. */
@@ -86,7 +89,7 @@ export type RebalancePlanView = z.infer<typeof rebalancePlanSchema>;
 
 /** Body of `POST /v1/cluster/rebalance`: a plan, or part of one. */
 export const rebalanceRequestSchema = z.strictObject({
-  moves: z.array(z.strictObject(planned)).min(1).max(PLAN_MAX),
+  moves: z.array(z.strictObject(plannedMoveFields)).min(1).max(PLAN_MAX),
 });
 
 /** The routes by operation id. */

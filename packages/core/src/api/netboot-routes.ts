@@ -1,4 +1,7 @@
-/** Routes for new machines; `routes.ts` joins them with all others. */
+/**
+ * Routes that discover machines which boot from the network, and install them as hosts; `routes.ts` joins them with all
+ * others.
+ */
 
 import { z } from 'zod';
 import { bareMachineSchema } from '../model/host/hardware.ts';
@@ -9,13 +12,13 @@ import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeResponseSchema, readQuerySchema } from './schemas.ts';
 
-/** A machine that runs the installer. Only its key is proven. */
+/** A machine that runs the installer. Only its key is authenticated. */
 export const discoveredSchema = bareMachineSchema.extend({
   /** The short form of its key, which its screen shows. */
   code: z.string(),
   peerId: z.string(),
   address: z.string(),
-  /** The boot server that hears it. */
+  /** The boot server that it is in contact with. */
   server: z.string(),
 });
 /** A machine that runs the installer. */
@@ -27,10 +30,10 @@ const discoverySchema = z.object({
   machines: z.array(discoveredSchema),
   installs: z.array(installSchema.extend({ waitsFor: z.string() })),
   installers: z.array(bootImageSchema.extend({ isOpen: z.boolean() })),
-  /** `addresses` is what an installer needs to find the server, and to know it. */
+  /** `addresses` is what an installer needs to find the server and to recognise it. */
   servers: z.array(z.object({ id: z.int(), name: z.string(), reachable: z.boolean(), addresses: z.array(z.string()) })),
 });
-/** All that concerns new machines. */
+/** The discovered machines, their installs, the installers and the boot servers. */
 export type Discovery = z.infer<typeof discoverySchema>;
 
 /** Accepts a machine. */
@@ -47,8 +50,8 @@ export const acceptRequestSchema = z.strictObject({
 
 const params = z.strictObject({ name: nameSchema });
 const changed = { type: 'json', schema: changeResponseSchema } as const;
-const EDIT = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
-const WITH_NIX = [...EDIT, 'N3X_UNREACHABLE', 'N3X_DRIVER'] as const;
+const EDIT_ERRORS = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
+const NIX_ERRORS = [...EDIT_ERRORS, 'N3X_UNREACHABLE', 'N3X_DRIVER'] as const;
 
 /** Routes for new machines, by operation id. */
 export const NETBOOT_ROUTES = routeTable('hosts', {
@@ -73,7 +76,7 @@ export const NETBOOT_ROUTES = routeTable('hosts', {
       forMs: z.int().min(1_000).max(DISCOVERY_MS_MAX).default(1_800_000),
     }),
     answer: changed,
-    errors: WITH_NIX,
+    errors: NIX_ERRORS,
   },
   stopDiscovery: {
     method: 'DELETE',
@@ -81,7 +84,7 @@ export const NETBOOT_ROUTES = routeTable('hosts', {
     summary: 'Stop sending installers to unknown machines',
     access: { action: 'govern', resource: 'bootimage', verb: 'discover' },
     answer: changed,
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
   acceptMachine: {
     method: 'PUT',
@@ -93,7 +96,7 @@ export const NETBOOT_ROUTES = routeTable('hosts', {
     params,
     body: acceptRequestSchema,
     answer: { type: 'json', schema: changeResponseSchema.extend({ machine: discoveredSchema }) },
-    errors: WITH_NIX,
+    errors: NIX_ERRORS,
   },
   rejectMachine: {
     method: 'DELETE',
@@ -103,6 +106,6 @@ export const NETBOOT_ROUTES = routeTable('hosts', {
     access: { action: 'govern', resource: 'install', verb: 'reject' },
     params,
     answer: { type: 'json', schema: changeResponseSchema.extend({ hasWritten: z.boolean() }) },
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
 });

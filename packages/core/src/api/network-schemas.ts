@@ -27,7 +27,7 @@ export const NETWORK_LIST_MAX = 1000;
 export const networkDetailSchema = networkViewSchema.extend({
   /** By name; at most 1000. */
   users: z.array(z.object({ vm: vmNameSchema, addresses: z.array(addressSchema) })),
-  /** Positions of the rules with an end that matches no VM. Absent without rules. */
+  /** Positions of the rules whose source or destination matches no VM. Absent without rules. */
   unmatchedRules: z.array(countSchema).optional(),
   /** Released addresses that no VM has taken since, oldest first; at most 1000. */
   releasedAddresses: z.array(

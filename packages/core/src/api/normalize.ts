@@ -1,6 +1,7 @@
 /**
- * Prepares an object as its user wrote it for its schema. The schemas also decode the log, so they cannot take other
- * spellings or change a default. n3xd runs this on requests. Clients run it before they check with the same schemas.
+ * Normalises user input before schema validation: converts alternative spellings to the stored form, and fills in
+ * defaults. The schemas cannot do this themselves, because they also decode the log. n3xd runs this on requests.
+ * Clients run it before they validate with the same schemas.
  */
 import type { z } from 'zod';
 import { imageUrlSchema } from '../model/image/image.ts';
@@ -13,12 +14,15 @@ import { SYSTEM_TIMEOUTS } from '../model/vm/boot-limits.ts';
 import { type VmSpec, vmSpecSchema } from '../model/vm/vm.ts';
 
 type Respell = (text: string) => string;
-/** The fields of an object that have other spellings. A rule for a list applies to each item. */
+/** Maps each field that has alternative spellings to its conversion. A rule for a list applies to each item. */
 interface Rules {
   readonly [field: string]: Rules | Respell;
 }
 
-/** A valid text may be stored already, and must stay equal to that. */
+/**
+ * Wraps `respell` so that it converts a string only if that makes an invalid string valid. A valid string may already
+ * be stored, and must stay equal to the stored value.
+ */
 function unlessValid(schema: z.ZodType, respell: Respell): Respell {
   return (text) => {
     if (schema.safeParse(text).success) return text;
@@ -30,14 +34,14 @@ function unlessValid(schema: z.ZodType, respell: Respell): Respell {
 const lowerCase: Respell = (text) => text.toLowerCase();
 const APPROVALS: Rules = { images: unlessValid(approvedImageSchema, (url) => shownUrl(plainUrl(url))) };
 
-const OF_SPEC: Rules = {
+const SPEC_RULES: Rules = {
   source: {
     sshKeys: unlessValid(sshKeySchema, (key) => key.trim().replace(/[ \t]+/g, ' ')),
     interfaces: { mac: plainMac },
   },
 };
 
-const OF_OTHER_KINDS: Rules = {
+const OTHER_KIND_RULES: Rules = {
   source: { url: unlessValid(imageUrlSchema, plainUrl), sha256: plainDigest },
   approved: APPROVALS,
   approve: APPROVALS,
@@ -53,7 +57,8 @@ function isRecord(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-function respelled(value: unknown, rules: Rules | Respell): unknown {
+/** Applies the rules recursively, without modifying `value`. */
+function applyRules(value: unknown, rules: Rules | Respell): unknown {
   if (typeof rules === 'function') return typeof value === 'string' ? rules(value) : value;
   if (!isRecord(value)) return value;
   let result = value;
@@ -61,18 +66,19 @@ function respelled(value: unknown, rules: Rules | Respell): unknown {
     const part = value[field];
     const rule = rules[field];
     if (part === undefined || rule === undefined) continue;
-    const next = Array.isArray(part) ? part.map((item) => respelled(item, rule)) : respelled(part, rule);
+    const next = Array.isArray(part) ? part.map((item) => applyRules(item, rule)) : applyRules(part, rule);
     if (next !== part) result = { ...result, [field]: next };
   }
   return result;
 }
 
 /**
- * An unchecked spec in the stored spelling. An image-based VM gets longer timeouts than the schema's, which suit
- * a microVM. If the `stored` spec has the schema's, it keeps them: so the request that created it changes nothing.
+ * Normalises a spec that has not been validated yet. An image-based VM gets longer default timeouts than those of the
+ * schema, which suit a microVM. If the `stored` spec has the schema's timeouts, they are kept, so that repeating the
+ * request that created the VM changes nothing.
  */
 export function normalizedSpec(written: unknown, stored?: VmSpec): unknown {
-  const spec = respelled(written, OF_SPEC);
+  const spec = applyRules(written, SPEC_RULES);
   if (!isRecord(spec) || !isRecord(spec['source']) || spec['source']['boot'] === undefined) return spec;
   const result = { ...spec };
   for (const name of ['readyTimeoutSeconds', 'stopTimeoutSeconds'] as const) {
@@ -82,11 +88,11 @@ export function normalizedSpec(written: unknown, stored?: VmSpec): unknown {
   return result;
 }
 
-/** The same for an unchecked declaration of any kind, or for the body of a request about one object. */
+/** Normalises an unvalidated declaration of any kind, or the body of a request about one object. */
 export function normalized(written: unknown, stored?: VmSpec): unknown {
   if (!isRecord(written)) return written;
   const field = written['template'] === undefined ? 'spec' : 'template';
-  if (written[field] === undefined) return respelled(written, OF_OTHER_KINDS);
+  if (written[field] === undefined) return applyRules(written, OTHER_KIND_RULES);
   const spec = normalizedSpec(written[field], stored);
   return spec === written[field] ? written : { ...written, [field]: spec };
 }

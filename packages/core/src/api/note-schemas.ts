@@ -1,4 +1,4 @@
-/** The parts of answers that tell the consequences of a change. */
+/** The fields of API responses that describe the consequences of a change. */
 import { z } from 'zod';
 
 /** The notes of an answer. Both lists are absent if it has none. */

@@ -9,7 +9,7 @@ import { changeResponseSchema, listSchema, readQuerySchema } from './schemas.ts'
 
 /** A channel as clients see it. Its notices may name any VM, so they are only counted. */
 export const channelViewSchema = channelSchema.omit({ open: true, queue: true, sending: true }).extend({
-  /** Warnings whose end it has yet to send. */
+  /** Number of warnings whose end the channel has yet to send. */
   open: z.int(),
   /** Notices that wait for their delivery. */
   waiting: z.int(),
@@ -21,7 +21,7 @@ export type ChannelView = z.infer<typeof channelViewSchema>;
 
 const params = z.strictObject({ name: nameSchema });
 const changed = { type: 'json', schema: changeResponseSchema } as const;
-const EDIT = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
+const EDIT_ERRORS = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
 
 /** Routes of warnings and channels, by operation id. */
 export const NOTIFY_ROUTES = routeTable('notifications', {
@@ -55,7 +55,7 @@ export const NOTIFY_ROUTES = routeTable('notifications', {
     privateBody:
       'the body must be {"settings": ...}, with the "type" webhook or ntfy and a "urlFile", or with the "type" mail and "to"',
     answer: changed,
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
   deleteChannel: {
     method: 'DELETE',
@@ -64,7 +64,7 @@ export const NOTIFY_ROUTES = routeTable('notifications', {
     access: { action: 'govern', resource: 'channel', verb: 'delete' },
     params,
     answer: changed,
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
   testChannel: {
     method: 'POST',
@@ -74,6 +74,6 @@ export const NOTIFY_ROUTES = routeTable('notifications', {
     access: { action: 'govern', resource: 'channel', verb: 'test' },
     params,
     answer: changed,
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
 });

@@ -5,9 +5,9 @@ import { routeTable } from './route.ts';
 import { CHANGE } from './route-errors.ts';
 
 const params = z.strictObject({ name: nameSchema });
-const ON_HOST = ['N3X_NOT_INITIALISED', 'N3X_NOT_FOUND', 'N3X_UNREACHABLE', 'N3X_CONFLICT', 'N3X_VERSION'] as const;
+const HOST_ERRORS = ['N3X_NOT_INITIALISED', 'N3X_NOT_FOUND', 'N3X_UNREACHABLE', 'N3X_CONFLICT', 'N3X_VERSION'] as const;
 
-/** Whether a host can go down now. */
+/** Whether a host can reboot or power off now. */
 export const hostPowerSchema = z.object({
   host: z.string(),
   /** It differs after each boot. */
@@ -17,13 +17,16 @@ export const hostPowerSchema = z.object({
   /** Why a reboot needs `force` now; null when it does not. */
   obstacle: z.string().nullable(),
 });
-/** Whether a host can go down now. */
+/** Whether a host can reboot or power off now. */
 export type HostPowerView = z.infer<typeof hostPowerSchema>;
 
-/** The answer of a host that goes down. `changed` is false if it had the order already, or has booted since. */
+/**
+ * The response to a reboot or power-off request. `changed` is false if the host had already received the request, or
+ * has booted since.
+ */
 export const powerAnswerSchema = z.object({ host: z.string(), changed: z.boolean() });
 
-/** The boot that is to end. With it, a request that is repeated after the next boot changes nothing. */
+/** The id of the boot that the request should end. It makes a retry after the next boot change nothing. */
 const bootId = z.string().min(1).max(64).optional();
 
 /** The routes by operation id. */
@@ -36,7 +39,7 @@ export const POWER_ROUTES = routeTable('hosts', {
     access: { action: 'read', resource: 'host', verb: 'get' },
     params,
     answer: { type: 'json', schema: hostPowerSchema },
-    errors: ON_HOST,
+    errors: HOST_ERRORS,
   },
   rebootHost: {
     method: 'POST',
@@ -49,7 +52,7 @@ export const POWER_ROUTES = routeTable('hosts', {
     params,
     body: z.strictObject({ force: z.boolean().default(false), bootId }),
     answer: { type: 'json', schema: powerAnswerSchema },
-    errors: [...new Set([...CHANGE, ...ON_HOST]), 'N3X_DRIVER'],
+    errors: [...new Set([...CHANGE, ...HOST_ERRORS]), 'N3X_DRIVER'],
   },
   powerOffHost: {
     method: 'POST',
@@ -62,7 +65,7 @@ export const POWER_ROUTES = routeTable('hosts', {
     params,
     body: z.strictObject({ bootId }),
     answer: { type: 'json', schema: powerAnswerSchema },
-    errors: [...ON_HOST, 'N3X_REFUSED', 'N3X_DRIVER'],
+    errors: [...HOST_ERRORS, 'N3X_REFUSED', 'N3X_DRIVER'],
   },
   runAlone: {
     method: 'POST',

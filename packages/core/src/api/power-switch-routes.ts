@@ -1,4 +1,4 @@
-/** Routes that switch the power of a host from outside. `routes.ts` joins them with all others. */
+/** Routes that switch a host's power remotely, by Wake-on-LAN or IPMI. `routes.ts` joins them with all others. */
 import { z } from 'zod';
 import { powerMethodSchema } from '../model/host/power-method.ts';
 import { nameSchema } from '../model/names.ts';
@@ -7,16 +7,16 @@ import { CHANGE } from './route-errors.ts';
 import { changeResponseSchema } from './schemas.ts';
 
 const params = z.strictObject({ name: nameSchema });
-const EDIT = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
+const EDIT_ERRORS = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
 const errors = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_UNREACHABLE', 'N3X_DRIVER', 'N3X_CORRUPT'] as const;
 
 /** Boot from the network once, with this kind of firmware. */
 const pxe = z.enum(['uefi', 'bios']).optional();
 const force = z.boolean().default(false);
 /** `from` is the host that has sent the packets. */
-const about = { host: z.string(), method: z.enum(['wol', 'ipmi']), from: z.string() };
-const answer = { type: 'json', schema: z.object({ ...about, changed: z.boolean() }) } as const;
-const GUARDED =
+const answerFields = { host: z.string(), method: z.enum(['wol', 'ipmi']), from: z.string() };
+const answer = { type: 'json', schema: z.object({ ...answerFields, changed: z.boolean() }) } as const;
+const POWER_CUT_DESCRIPTION =
   'Needs IPMI. Unless forced, it is refused without a quorum, and while the host is up and VMs, the quorum or a rollout ' +
   'need it. Send a retry to the same host: only its n3xd remembers the request id.';
 
@@ -31,7 +31,7 @@ export const POWER_SWITCH_ROUTES = routeTable('hosts', {
     params,
     body: z.strictObject({ method: powerMethodSchema }),
     answer: { type: 'json', schema: changeResponseSchema },
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
   deletePowerMethod: {
     method: 'DELETE',
@@ -40,7 +40,7 @@ export const POWER_SWITCH_ROUTES = routeTable('hosts', {
     access: { action: 'govern', resource: 'host', verb: 'set' },
     params,
     answer: { type: 'json', schema: changeResponseSchema },
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
   getPowerSwitch: {
     method: 'GET',
@@ -51,7 +51,7 @@ export const POWER_SWITCH_ROUTES = routeTable('hosts', {
     params,
     answer: {
       type: 'json',
-      schema: z.object({ ...about, power: z.enum(['on', 'off', 'unknown']), reachable: z.boolean() }),
+      schema: z.object({ ...answerFields, power: z.enum(['on', 'off', 'unknown']), reachable: z.boolean() }),
     },
     errors,
   },
@@ -70,7 +70,7 @@ export const POWER_SWITCH_ROUTES = routeTable('hosts', {
     method: 'POST',
     path: '/v1/hosts/:name/power-switch/off',
     summary: 'Cut the power of a host, without a shutdown',
-    description: GUARDED,
+    description: POWER_CUT_DESCRIPTION,
     access: { action: 'govern', resource: 'host', verb: 'powercut' },
     params,
     body: z.strictObject({ force }),
@@ -81,7 +81,7 @@ export const POWER_SWITCH_ROUTES = routeTable('hosts', {
     method: 'POST',
     path: '/v1/hosts/:name/power-switch/cycle',
     summary: 'Cut the power of a host, and switch it on again',
-    description: GUARDED,
+    description: POWER_CUT_DESCRIPTION,
     access: { action: 'govern', resource: 'host', verb: 'powercycle' },
     params,
     body: z.strictObject({ force, pxe }),

@@ -1,4 +1,7 @@
-/** The route that says whether a host has followed a change. `routes.ts` joins it with all others. */
+/**
+ * The route that reports whether a host has carried out the latest change of an object. `routes.ts` joins it with all
+ * others.
+ */
 import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
 import { vmNameSchema } from '../model/vm/vm-name.ts';
@@ -10,16 +13,16 @@ const subjectSchema = z.strictObject({
   /** Its name. For a snapshot, its id. */
   object: vmNameSchema,
 });
-/** What has changed. */
+/** The object whose change is asked about. */
 export type ProgressSubject = z.infer<typeof subjectSchema>;
 
 const progressSchema = z.object({
-  /** `failed`: its last attempt has failed, or it cannot tell. A host tries again by itself. */
+  /** `failed`: the host's last attempt failed, or it cannot determine its progress. A host retries automatically. */
   state: z.enum(['done', 'working', 'failed']),
   /** What is left, or what is wrong. Empty when it is done. */
   message: z.string(),
 });
-/** How far a host is. */
+/** A host's progress in carrying out a change. */
 export type HostProgress = z.infer<typeof progressSchema>;
 
 /** The routes by operation id. */

@@ -1,13 +1,13 @@
 /** Replicas and replaced volumes, as parts of the views of VMs, volumes and hosts. */
 import { z } from 'zod';
 
-/** The replicas of a VM. Times are in ms since 1970: a replica has everything that was written before its time. */
+/** The replicas of a VM. Times are in ms since 1970. A replica contains everything that was written before its time. */
 export const replicasViewSchema = z.object({
   /** Seconds between two replicas; null when it gets no new ones. */
   everySeconds: z.int().nullable(),
-  /** Number of other hosts that should hold one. */
+  /** Number of other hosts that should hold a replica. */
   wanted: z.int(),
-  /** Why it has too few hosts for them, or why the last one could not be taken. */
+  /** Why the VM has too few hosts for its replicas, or why the last replica could not be taken. */
   problem: z.string().nullable(),
   /** The replica that a failover would use; null without a replica. */
   newest: z
@@ -20,21 +20,21 @@ export const replicasViewSchema = z.object({
     })
     .nullable(),
   /**
-   * Set while the VM waits for its lost host, and fails over by itself afterwards. `heard`: that host is slow, but alive.
-   * `outage`: the whole cluster was down. Both make the wait longer.
+   * Set while the VM waits for its lost host before an automatic failover. `heard`: that host is slow, but alive.
+   * `outage`: the whole cluster was down. Both extend the wait.
    */
   wait: z.object({ leftMs: z.number(), cause: z.enum(['lost', 'heard', 'outage']) }).optional(),
-  /** Each host that holds a replica or should hold one, with the time of its newest. */
+  /** Each host that holds a replica or should hold one, with the time of its newest replica. */
   hosts: z.array(
     z.object({
       host: z.string(),
       reachable: z.boolean(),
       atMs: z.number().nullable(),
-      /** Why its attempts to copy a newer one fail. */
+      /** Why its attempts to copy a newer replica fail. */
       problem: z.string().nullable(),
-      /** How far the comparison of its replica with the source is. All of it takes a week. */
+      /** Progress of the comparison of its replica with the source. A full pass takes a week. */
       comparedPercent: z.number().optional(),
-      /** How far a long copy of a newer one is, and when that began. */
+      /** Progress and start time of a long copy of a newer replica. */
       copying: z.object({ percent: z.number(), sinceMs: z.number() }).optional(),
     }),
   ),
@@ -50,9 +50,9 @@ export const replacedViewSchema = z.object({
   host: z.string().nullable(),
   by: z.enum(['failover', 'restore']),
   afterMs: z.number(),
-  /** Set if a failover has lost writes: the time of the last one that may be among them. */
+  /** Set if a failover lost writes: the latest time at which a lost write may have happened. */
   untilMs: z.number().optional(),
-  /** The volume that its VM has in its place, and where that is. Absent if the VM cannot exchange the two. */
+  /** The volume that replaced this one in the VM, and its location. Absent if the VM cannot swap the two. */
   successor: z.object({ uid: z.string(), host: z.string().nullable(), mountPoint: z.string().nullable() }).optional(),
   /** Set if it holds a share, which cannot be the disk of a guest. */
   isShare: z.literal(true).optional(),
@@ -61,7 +61,10 @@ export const replacedViewSchema = z.object({
 export type ReplacedView = z.infer<typeof replacedViewSchema>;
 
 const copyViewSchema = z.object({
-  /** `late`: older than asked, or of unknown age. `failing`: attempts fail. `unplanned`: nobody has asked for regular ones. */
+  /**
+   * `late`: older than requested, or of unknown age. `failing`: attempts fail. `unplanned`: no regular copies are
+   * scheduled.
+   */
   state: z.enum(['ok', 'failing', 'late', 'unplanned']),
   /** The time of its data, in ms since 1970; null while there is none. */
   atMs: z.number().nullable(),
@@ -78,9 +81,9 @@ export const copiesViewSchema = z
 /** The newest copies of a VM. */
 export type CopiesView = z.infer<typeof copiesViewSchema>;
 
-/** The fields about the data of a VM. Each is absent when there is nothing to tell, and in watches. */
+/** The fields about the data of a VM. Each is absent when there is nothing to report, and in watches. */
 export const vmDataFields = {
-  /** Lists of the present have only this one and the next. */
+  /** Of these fields, a list of the current state includes only `copies` and `mirrorProblem`. */
   copies: copiesViewSchema.optional(),
   /** Why a mirrored volume would not survive the loss of a host. */
   mirrorProblem: z.string().optional(),
@@ -91,7 +94,7 @@ export const vmDataFields = {
 
 /** The fields about the data that a host keeps for VMs. Lists and watches leave them out. */
 export const hostDataFields = {
-  /** The newest replica that it holds of each VM. `atMs` is null until it has one. */
+  /** The newest replica that the host holds of each VM. `atMs` is null until it holds one. */
   replicas: z
     .array(z.object({ vm: z.string(), atMs: z.number().nullable(), problem: z.string().nullable() }))
     .optional(),

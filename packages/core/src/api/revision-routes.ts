@@ -11,7 +11,9 @@ const nameParams = z.strictObject({ name: vmNameSchema });
 
 /** Body of `POST /v1/vms/:name/spec`. */
 export const vmUpdateRequestSchema = z.strictObject({
-  /** The complete new spec. A pending change that it lacks is dropped, so begin with `pending.spec` if the VM has one. */
+  /**
+   * The complete new spec. Pending changes that it omits are dropped, so start from `pending.spec` if the VM has one.
+   */
   spec: vmSpecSchema,
   /** Build again even if the spec is unchanged, since the flake's inputs may have moved. */
   rebuild: z.boolean().default(false),

@@ -15,7 +15,9 @@ export const rolloutViewSchema = rolloutSchema.omit({ hosts: true }).extend({
   /** Number of its hosts, in total and by step. */
   total: z.int(),
   steps: z.partialRecord(rolloutStepSchema, z.int()),
-  /** Why no further host begins, in one line. Empty while nothing is in the way, and when the rollout is over. */
+  /**
+   * Why no further host begins its update, in one line. Empty while nothing blocks the rollout, and when it is over.
+   */
   waitsFor: z.string(),
 });
 /** A rollout as clients see it. */
@@ -29,7 +31,7 @@ export const rolloutHostViewSchema = rolloutHostSchema
     reachable: z.boolean(),
     /** In a plan, for a host that reboots: which of its running VMs would migrate live, and which would restart. A very large plan has it only for its first hosts. */
     guests: z.object({ live: z.array(z.string()), restart: z.array(z.string()) }).optional(),
-    /** What keeps this host from going on, in one line. Empty when nothing does, and when its part is over. */
+    /** What blocks this host's next step, in one line. Empty if nothing does, or if the host has finished. */
     waitsFor: z.string(),
   });
 /** One host of a rollout as clients see it. */
@@ -73,7 +75,7 @@ export const rolloutChangeResponseSchema = z.object({
   index: z.int(),
 });
 
-/** Rollouts came with a later command format, so a cluster with older hosts refuses them. */
+/** Includes `N3X_VERSION`, because rollouts need a command format that a cluster with older hosts lacks. */
 const errors: readonly ErrorCode[] = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'];
 const change = {
   method: 'POST',

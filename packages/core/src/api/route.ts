@@ -23,7 +23,9 @@ export interface Access {
   readonly action: ActionGroup | 'self' | 'open';
   readonly resource: SubjectKind;
   readonly verb: string;
-  /** Set if the permission in any one project is enough. The handler then leaves out all other projects. */
+  /**
+   * Set if the permission in any one project is enough. The handler then omits the projects where the caller lacks it.
+   */
   readonly anywhere?: true;
 }
 
@@ -43,7 +45,9 @@ export interface Route {
   readonly params?: z.ZodObject;
   readonly query?: z.ZodObject;
   readonly body?: z.ZodObject;
-  /** Set if the body contains a secret: the one error text for every malformed body, since others quote it. */
+  /**
+   * Set if the body contains a secret. This fixed message replaces all validation errors, which could quote the body.
+   */
   readonly privateBody?: string;
   readonly answer: RouteAnswer;
   /** Error codes it may answer, in addition to {@link COMMON_ERRORS}. */
@@ -58,13 +62,14 @@ export const COMMON_ERRORS: readonly ErrorCode[] = [
   'N3X_INTERNAL',
 ];
 
-type Filled = 'tag' | 'changes';
+type DefaultedField = 'tag' | 'changes';
 
-/** The routes by operation id. Unless a route says otherwise, it has this tag, and every method but GET changes. */
-export function routeTable<const Table extends Record<string, Omit<Route, Filled> & Partial<Pick<Route, Filled>>>>(
-  tag: string,
-  table: Table,
-): { readonly [Id in keyof Table]: Table[Id] & Pick<Route, Filled> } {
+/**
+ * Builds a table of routes by operation id, and fills in two defaults: `tag`, and `changes` for every method but GET.
+ */
+export function routeTable<
+  const Table extends Record<string, Omit<Route, DefaultedField> & Partial<Pick<Route, DefaultedField>>>,
+>(tag: string, table: Table): { readonly [Id in keyof Table]: Table[Id] & Pick<Route, DefaultedField> } {
   const routes = Object.entries(table).map(([id, route]) => [id, { tag, changes: route.method !== 'GET', ...route }]);
   return Object.fromEntries(routes);
 }

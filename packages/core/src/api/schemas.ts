@@ -30,7 +30,7 @@ export const DEFAULT_TIMEOUT_MS = 10_000;
 export const CONSOLE_UPGRADE = 'n3x-console';
 /** Header of the response that opens a console: `none` if the console is read-only. */
 export const CONSOLE_INPUT_HEADER = 'n3x-console-input';
-/** Header of the same answer: who else has the console open, separated by commas. */
+/** Header of the response that opens a console: who else has the console open, separated by commas. */
 export const CONSOLE_OTHERS_HEADER = 'n3x-console-others';
 /** Protocol name of the `Upgrade` that opens a tunnel to a port of a guest. */
 export const TUNNEL_UPGRADE = 'n3x-tunnel';
@@ -74,7 +74,7 @@ export const vmViewSchema = vmSchema.omit({ revisions: true, decision: true, sta
     .object({
       /** Its spec with the pending changes. */
       spec: vmSpecSchema,
-      /** The fields in which that differs, such as `source.forwards`. */
+      /** The fields in which that spec differs from the VM's own, such as `source.forwards`. */
       fields: z.array(z.string()),
       /** New volumes that the running guest lacks. */
       volumes: z.array(z.string()).optional(),
@@ -88,7 +88,9 @@ export const vmViewSchema = vmSchema.omit({ revisions: true, decision: true, sta
   hostName: z.string().nullable(),
   /** Name of the host that it is moving to; absent when it is not moving. */
   movingTo: z.string().optional(),
-  /** Each place in `dataPlaces`, and what protects it. With `keeping: host`, it keeps the VM on its host. */
+  /**
+   * Each data location in `dataPlaces`, and what protects it. A location with `keeping: host` binds the VM to its host.
+   */
   data: z
     .array(
       z.object({
@@ -136,11 +138,11 @@ export const poolViewSchema = z.object({
   freeMib: z.int().nullable(),
   /** Space that is kept free. It is not part of the capacity. */
   reservedMib: z.int(),
-  /** What it can do; absent until its host has reported that. */
+  /** The features that the pool supports; absent until its host has reported them. */
   can: poolAbilitiesSchema.optional(),
   /** Why its host cannot use it; absent while it works. */
   failure: poolFailureSchema.optional(),
-  /** What is wrong with it, although it works; absent while it is sound. */
+  /** A problem of a pool that still works; absent while the pool is healthy. */
   health: poolHealthSchema.optional(),
   /** The default for its volumes: seconds between two replicas, and the number of hosts that hold one. */
   replicateSeconds: z.int().optional(),
@@ -151,7 +153,10 @@ export type PoolView = z.infer<typeof poolViewSchema>;
 
 /** A host as clients see it. */
 export const hostViewSchema = hostSchema.extend({
-  /** It is behind because its n3xd gets too little processor time. `trouble` is `link` then, as in earlier builds. */
+  /**
+   * Set if the host lags because its n3xd gets too little processor time. `trouble` is then `link`, the value that
+   * earlier builds report.
+   */
   overloaded: z.literal(true).optional(),
   leader: z.boolean(),
   /** Resources for VMs: in total, assigned and free. */
@@ -298,7 +303,10 @@ export const hostSetRequestSchema = z
 export const hostRemoveQuerySchema = z.strictObject({
   /** Remove the host even if it is reachable. */
   force: z.stringbool().default(false),
-  /** Also ban its key, and revoke what it may have seen. It may be up, or removed already. */
+  /**
+   * Also ban the host's key, and revoke the API keys and join tokens that it may have seen. The host may be up, or
+   * already removed.
+   */
   compromised: z.stringbool().default(false),
 });
 /** Response to the removal of a host. `vms` counts the VMs lost with it. */

@@ -7,7 +7,7 @@ import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeResponseSchema, listSchema, readQuerySchema } from './schemas.ts';
 
-/** A secret as clients see it. It says nothing about the value, not even its size. */
+/** A secret as clients see it. It reveals nothing about the value, not even its size. */
 export const secretViewSchema = z.object({
   kind: z.literal('secret'),
   name: vmNameSchema,
@@ -33,19 +33,19 @@ export const secretViewSchema = z.object({
 /** A secret as clients see it. */
 export type SecretView = z.infer<typeof secretViewSchema>;
 
-/** Handlers check these texts themselves, so that no error repeats them. */
+/** A sensitive string. Handlers validate it themselves, so that no error message quotes it. */
 const privateText = z.string();
 const setRequestSchema = z.strictObject({
   value: privateText,
   encoding: z.enum(['utf8', 'base64']).default('utf8'),
   follow: followSchema.optional(),
-  /** Refuse the request unless it replaces another value. */
+  /** Refuse the request unless it replaces a different, existing value. */
   rotate: z.boolean().default(false),
 });
 const notes = z.array(z.string());
 const params = z.strictObject({ name: vmNameSchema });
-const FIND = [...READ, 'N3X_NOT_FOUND'] as const;
-const EDIT = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
+const LOOKUP_ERRORS = [...READ, 'N3X_NOT_FOUND'] as const;
+const EDIT_ERRORS = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
 
 /** Routes of secrets, by operation id. */
 export const SECRET_ROUTES = routeTable('secrets', {
@@ -66,7 +66,7 @@ export const SECRET_ROUTES = routeTable('secrets', {
     params,
     query: readQuerySchema,
     answer: { type: 'json', schema: secretViewSchema },
-    errors: FIND,
+    errors: LOOKUP_ERRORS,
   },
   revealSecret: {
     method: 'GET',
@@ -79,7 +79,7 @@ export const SECRET_ROUTES = routeTable('secrets', {
       type: 'json',
       schema: z.object({ name: vmNameSchema, version: z.int(), value: z.string(), encoding: z.literal('base64') }),
     },
-    errors: [...FIND, 'N3X_REFUSED', 'N3X_CORRUPT', 'N3X_STORAGE'],
+    errors: [...LOOKUP_ERRORS, 'N3X_REFUSED', 'N3X_CORRUPT', 'N3X_STORAGE'],
   },
   setSecret: {
     method: 'PUT',
@@ -95,7 +95,7 @@ export const SECRET_ROUTES = routeTable('secrets', {
       type: 'json',
       schema: changeResponseSchema.extend({ version: z.int(), restarts: z.int(), ...noteShape, notes }),
     },
-    errors: [...EDIT, 'N3X_CORRUPT'],
+    errors: [...EDIT_ERRORS, 'N3X_CORRUPT'],
   },
   deleteSecret: {
     method: 'DELETE',
@@ -104,7 +104,7 @@ export const SECRET_ROUTES = routeTable('secrets', {
     access: { action: 'write', resource: 'secret', verb: 'delete' },
     params,
     answer: { type: 'json', schema: changeResponseSchema.extend(noteShape) },
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
   deliverSecret: {
     method: 'PUT',
@@ -114,7 +114,7 @@ export const SECRET_ROUTES = routeTable('secrets', {
     params,
     body: z.strictObject({ hosts: secretHostsSchema }),
     answer: { type: 'json', schema: changeResponseSchema.extend(noteShape) },
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
   drawRecoveryKey: {
     method: 'POST',

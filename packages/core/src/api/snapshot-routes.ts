@@ -1,4 +1,4 @@
-/** Routes of snapshots, restores and failovers by hand; `routes.ts` joins them with all others. */
+/** Routes of snapshots, restores and manual failovers; `routes.ts` joins them with all others. */
 import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
 import { consistencySchema, snapshotPurposeSchema } from '../model/snapshot/snapshot.ts';
@@ -32,7 +32,10 @@ export const snapshotViewSchema = z.object({
   /** The VM of its volumes, or their last VM. */
   vm: z.string(),
   project: z.string(),
-  /** Its volumes, as they were then. A volume has the snapshots with its `line`. */
+  /**
+   * Its volumes, as they were then. `line` identifies a volume's history across restores and failovers: a snapshot
+   * belongs to the volume with the same `line`.
+   */
   volumes: z.array(z.object({ uid: z.string(), line: z.string(), name: z.string(), sizeMib: z.int() })),
   /** It has everything that was written before this time, in ms since 1970. */
   atMs: z.number(),
@@ -40,7 +43,7 @@ export const snapshotViewSchema = z.object({
   consistency: consistencySchema.nullable(),
   /** How long the guest was paused or frozen; null when it was not. */
   pausedMs: z.int().nullable(),
-  /** Why it is less than was asked for. */
+  /** Why its consistency is weaker than requested. */
   note: z.string().nullable(),
   /** Why it could not be taken. */
   failure: z.string().nullable(),
@@ -50,7 +53,7 @@ export const snapshotViewSchema = z.object({
       host: z.string(),
       state: z.enum(['taking', 'copying', 'whole', 'missing', 'removed']),
       reachable: z.boolean(),
-      /** Why its attempts to copy fail. It tries again. */
+      /** Why the host's attempts to copy it fail. The host retries. */
       problem: z.string().nullable(),
     }),
   ),
@@ -61,7 +64,7 @@ export type SnapshotView = z.infer<typeof snapshotViewSchema>;
 const snapshotRefSchema = z.string().regex(/^[a-z0-9][a-z0-9-]{0,62}$/, 'name a snapshot by its name or its id');
 
 /** Only the snapshots of this volume, VM or project. */
-const among = {
+const snapshotFilter = {
   volume: volumeRefSchema.optional(),
   vm: vmNameSchema.optional(),
   project: projectNameSchema.optional(),
@@ -70,7 +73,10 @@ const snapshotParams = z.strictObject({ ref: snapshotRefSchema });
 const volumeParams = z.strictObject({ ref: volumeRefSchema });
 const vmParams = z.strictObject({ name: vmNameSchema });
 
-/** A VM that runs shuts down, and starts again. The answer then comes before the restore, which ends `stoppedForRestore`. */
+/**
+ * Shuts a running VM down for the restore, and starts it again. The response then arrives before the restore, which
+ * clears the VM's `stoppedForRestore`.
+ */
 const restart = z.boolean().optional();
 const createBody = z.strictObject({
   /** Default: its id. */
@@ -93,7 +99,7 @@ export const SNAPSHOT_ROUTES = routeTable('snapshots', {
     path: '/v1/snapshots',
     summary: 'List snapshots and replicas, the oldest first',
     access: { action: 'read', resource: 'snapshot', verb: 'list', anywhere: true },
-    query: listQuerySchema.extend(among),
+    query: listQuerySchema.extend(snapshotFilter),
     answer: { type: 'json', schema: listSchema(snapshotViewSchema) },
     errors: [...LIST, 'N3X_NOT_FOUND', 'N3X_CONFLICT'],
   },
@@ -104,7 +110,7 @@ export const SNAPSHOT_ROUTES = routeTable('snapshots', {
     description: 'A name must be unique among the snapshots of `volume`, `vm` or `project`.',
     access: { action: 'read', resource: 'snapshot', verb: 'get', anywhere: true },
     params: snapshotParams,
-    query: readQuerySchema.extend(among),
+    query: readQuerySchema.extend(snapshotFilter),
     answer: { type: 'json', schema: snapshotViewSchema },
     errors: [...READ, 'N3X_NOT_FOUND', 'N3X_CONFLICT'],
   },

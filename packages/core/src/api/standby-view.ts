@@ -5,7 +5,7 @@ import { z } from 'zod';
 export const standbyViewSchema = z.object({
   /** Reachable hosts that hold its runner. */
   ready: z.array(z.string()),
-  /** The other standby hosts. `message` follows the name of the host. */
+  /** The standby hosts that are not ready. `message` is written to follow the host's name. */
   others: z.array(
     z.object({ host: z.string(), state: z.enum(['copying', 'failed', 'unreachable']), message: z.string() }),
   ),

@@ -1,11 +1,17 @@
-/** The fields that a support bundle may contain. The text of a new field is left out until it is listed here. */
+/**
+ * Filters the data of a support bundle through an allow-list of fields. The string value of a new field is omitted
+ * until the field is listed here.
+ */
 import type { Redactor } from '../base/redaction.ts';
 import { VM_FIELDS } from '../model/vm/fields/table.ts';
 
 /** The text that replaces a field which is not allowed. */
 export const LEFT_OUT = '[left out]';
 
-/** Fields whose text is allowed: by name, as `parent.name`, or as `parent.*`. Numbers and booleans need no entry. */
+/**
+ * Fields whose string values are allowed: by name, as `parent.name`, or as `parent.*`. Numbers and booleans need no
+ * entry.
+ */
 const ALLOWED: ReadonlySet<string> = new Set(
   `kind type name id uid project host hostName movingTo vm set network pool lock zone memberOf principal user via action
   state phase power reason message summary note severity cause step membership role removed verdict uncovered overQuota
@@ -23,7 +29,10 @@ const ALLOWED: ReadonlySet<string> = new Set(
   ),
 );
 
-/** Fields with users' own texts. They are left out with all that they contain, and removed from logs and messages. */
+/**
+ * Fields with free-form user content. They are omitted entirely, and their strings are also redacted from logs and
+ * messages.
+ */
 const PRIVATE: ReadonlySet<string> = new Set([
   'annotations',
   'argv',
@@ -36,19 +45,22 @@ const PRIVATE: ReadonlySet<string> = new Set([
 ]);
 
 /** A copy of a JSON value in which `change` has replaced each string. */
-export function mapTexts(value: unknown, change: (text: string) => string): unknown {
+export function mapStrings(value: unknown, change: (text: string) => string): unknown {
   if (typeof value === 'string') return change(value);
-  if (Array.isArray(value)) return value.map((item) => mapTexts(item, change));
+  if (Array.isArray(value)) return value.map((item) => mapStrings(item, change));
   if (typeof value !== 'object' || value === null) return value;
-  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, mapTexts(item, change)]));
+  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, mapStrings(item, change)]));
 }
 
-/** A copy of a JSON value with only the allowed fields. `redactor` learns the private texts and credentials in it. */
+/**
+ * Returns a copy of a JSON value with only the allowed fields. It also registers the value's private strings and
+ * credentials with `redactor`.
+ */
 export function allowedFields(value: unknown, redactor?: Redactor, name = '', parent = ''): unknown {
   const isIn = (fields: ReadonlySet<string>) =>
     fields.has(name) || fields.has(`${parent}.${name}`) || fields.has(`${parent}.*`);
   if (isIn(PRIVATE)) {
-    mapTexts(value, (text) => {
+    mapStrings(value, (text) => {
       redactor?.addPrivate(text);
       return text;
     });
@@ -66,7 +78,7 @@ export function allowedFields(value: unknown, redactor?: Redactor, name = '', pa
   );
 }
 
-/** Adds the secrets in the environment of a process. */
+/** Registers the secrets in a process's environment variables with `redactor`. */
 export function addEnvironment(redactor: Redactor, environment: Readonly<Record<string, string | undefined>>): void {
   for (const [name, value = ''] of Object.entries(environment)) {
     const isSecret =

@@ -1,4 +1,7 @@
-/** Routes about what hosts, VMs and pools have used. Each host has files for that, and nothing goes through the log. */
+/**
+ * Routes for the past resource usage of hosts, VMs and pools. Each host stores its history in local files, and nothing
+ * goes through the log.
+ */
 import { z } from 'zod';
 import type { ErrorCode } from '../base/errors.ts';
 import { nameSchema } from '../model/names.ts';
@@ -24,7 +27,7 @@ function seriesSchema(metrics: readonly string[]) {
   });
   return z.object({ stepSeconds: z.int().min(1), points: z.array(point).max(POINTS_MAX) });
 }
-/** Every step of a span, oldest first. The last one is still in progress. */
+/** One point per step of a time span, oldest first. The last step is still in progress. */
 export type Series = z.infer<ReturnType<typeof seriesSchema>>;
 /** One step of history. */
 export type Point = Series['points'][number];

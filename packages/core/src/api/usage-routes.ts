@@ -31,7 +31,7 @@ export const vmUsageSchema = z.object({
   memoryMib: amount,
   /** Memory of the host that it occupies, with its hypervisor. */
   memoryBytes: amount,
-  /** Memory that the guest says it uses, without caches. It is its last figure. Absent without a balloon. */
+  /** Memory in use without caches, as the guest last reported it. Absent without a balloon device. */
   guestMemoryBytes: amount.optional(),
   total: vmCountersSchema,
   /** Growth over the last seconds, so `cpuSeconds` is the number of busy cores. All null for a VM that has just started. */
@@ -68,7 +68,7 @@ export const usageSchema = z.object({
   items: z.array(vmUsageSchema),
   /** Empty for a caller who may not list hosts. */
   hosts: z.array(hostUsageSchema),
-  /** Hosts whose figures are missing, and why. */
+  /** Hosts whose measurements are missing, and why. */
   unanswered: z.array(z.object({ host: z.string(), message: z.string() })),
 });
 /** The usage of some hosts and of their VMs. */

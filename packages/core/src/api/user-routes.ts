@@ -28,8 +28,8 @@ import {
 
 const userParams = z.strictObject({ name: userNameSchema });
 const policyParams = z.strictObject({ name: nameSchema });
-const FIND = [...READ, 'N3X_NOT_FOUND'] as const;
-const EDIT = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
+const LOOKUP_ERRORS = [...READ, 'N3X_NOT_FOUND'] as const;
+const EDIT_ERRORS = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
 
 /** The routes by operation id. */
 export const USER_ROUTES = routeTable('access', {
@@ -68,7 +68,7 @@ export const USER_ROUTES = routeTable('access', {
     access: { action: 'self', resource: 'user', verb: 'can' },
     query: canQuerySchema,
     answer: { type: 'json', schema: canResponseSchema },
-    errors: FIND,
+    errors: LOOKUP_ERRORS,
   },
   listRoles: {
     method: 'GET',
@@ -95,7 +95,7 @@ export const USER_ROUTES = routeTable('access', {
     params: userParams,
     query: readQuerySchema,
     answer: { type: 'json', schema: userSchema },
-    errors: FIND,
+    errors: LOOKUP_ERRORS,
   },
   createUser: {
     method: 'POST',
@@ -105,7 +105,7 @@ export const USER_ROUTES = routeTable('access', {
     dryRun: true,
     body: userParams,
     answer: { type: 'json', schema: userChangeSchema, created: true },
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
   inviteUser: {
     method: 'POST',
@@ -115,7 +115,7 @@ export const USER_ROUTES = routeTable('access', {
     params: userParams,
     body: inviteRequestSchema,
     answer: { type: 'json', schema: keyChangeSchema },
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
   setUser: {
     method: 'POST',
@@ -125,7 +125,7 @@ export const USER_ROUTES = routeTable('access', {
     params: userParams,
     body: z.strictObject({ disabled: z.boolean() }),
     answer: { type: 'json', schema: userChangeSchema },
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
   deleteUser: {
     method: 'DELETE',
@@ -134,7 +134,7 @@ export const USER_ROUTES = routeTable('access', {
     access: { action: 'govern', resource: 'user', verb: 'delete' },
     params: userParams,
     answer: { type: 'json', schema: changeResponseSchema },
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
   grantRole: {
     method: 'POST',
@@ -145,7 +145,7 @@ export const USER_ROUTES = routeTable('access', {
     params: userParams,
     body: grantSchema,
     answer: { type: 'json', schema: userChangeSchema },
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
   revokeRole: {
     method: 'POST',
@@ -156,7 +156,7 @@ export const USER_ROUTES = routeTable('access', {
     params: userParams,
     body: grantSchema,
     answer: { type: 'json', schema: userChangeSchema },
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
   listKeys: {
     method: 'GET',
@@ -175,7 +175,7 @@ export const USER_ROUTES = routeTable('access', {
     access: { action: 'own', resource: 'key', verb: 'create', anywhere: true },
     body: keyCreateRequestSchema,
     answer: { type: 'json', schema: keyChangeSchema, created: true },
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
   inviteSelf: {
     method: 'POST',
@@ -185,7 +185,7 @@ export const USER_ROUTES = routeTable('access', {
     access: { action: 'own', resource: 'key', verb: 'create', anywhere: true },
     body: inviteRequestSchema.omit({ grant: true }),
     answer: { type: 'json', schema: keyChangeSchema },
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
   revokeKey: {
     method: 'DELETE',
@@ -196,7 +196,7 @@ export const USER_ROUTES = routeTable('access', {
     access: { action: 'own', resource: 'key', verb: 'revoke', anywhere: true },
     params: z.strictObject({ name: keyReferenceSchema }),
     answer: { type: 'json', schema: changeResponseSchema },
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
   listPolicies: {
     method: 'GET',
@@ -215,7 +215,7 @@ export const USER_ROUTES = routeTable('access', {
     params: policyParams,
     query: readQuerySchema,
     answer: { type: 'json', schema: policySchema },
-    errors: FIND,
+    errors: LOOKUP_ERRORS,
   },
   setPolicy: {
     method: 'PUT',
@@ -226,7 +226,7 @@ export const USER_ROUTES = routeTable('access', {
     params: policyParams,
     body: z.strictObject({ text: policyTextSchema, check: z.boolean().default(false) }),
     answer: { type: 'json', schema: changeResponseSchema.extend({ notes: z.array(z.string()) }) },
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
   deletePolicy: {
     method: 'DELETE',
@@ -235,6 +235,6 @@ export const USER_ROUTES = routeTable('access', {
     access: { action: 'govern', resource: 'policy', verb: 'delete' },
     params: policyParams,
     answer: { type: 'json', schema: changeResponseSchema },
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
 });

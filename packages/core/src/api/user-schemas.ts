@@ -19,15 +19,15 @@ export const keyViewSchema = z.object({
 /** A key as clients see it. */
 export type KeyView = z.infer<typeof keyViewSchema>;
 
-/** A cluster, and the hosts that answer over TLS. The answering host comes first. */
+/** How clients reach a cluster: its identity, and the hosts that answer over TLS. The answering host comes first. */
 export const reachSchema = z.object({
   id: z.string(),
   name: z.string(),
   endpoints: z.array(endpointSchema.extend({ host: z.string() })),
-  /** The best address of the web page, if hosts serve it. */
+  /** The best URL of the web UI, if hosts serve it. */
   pageUrl: z.string().optional(),
 });
-/** A cluster, and the hosts that answer over TLS. */
+/** How clients reach a cluster: its identity, and the hosts that answer over TLS. */
 export type Reach = z.infer<typeof reachSchema>;
 
 /** The caller. */

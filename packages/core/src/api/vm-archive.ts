@@ -1,18 +1,18 @@
 /**
- * The files of a saved VM. A backup has them in a restic snapshot, and an export has them in a tar file (POSIX ustar).
- * Their names sort in the order in which they are needed. What no piece covers is zeros. Exports have format 1, and so
- * have backups from before command format 8:
+ * The file layout of a saved VM. A backup stores the files in a restic snapshot, and an export stores them in a tar
+ * file (POSIX ustar). Their names sort in the order in which they are needed. A piece is a range of a volume's data;
+ * ranges without a piece are zeros.
  *
- *     vm.json                     the spec
- *     volumes/NN/OFFSET-SHA256    a piece of the volume at position NN
- *     whole.json                  the checksum of vm.json, and the list of all pieces
+ * Exports, and backups from before command format 8, have format 1:
+ * - `vm.json`: the spec
+ * - `volumes/NN/OFFSET-SHA256`: a piece of the volume at position NN
+ * - `whole.json`: the checksum of vm.json, and the list of all pieces
  *
  * Later backups have format 2:
- *
- *     vm.json                        the spec
- *     volumes/NN/GROUP/GIB/OFFSET    a piece, in a folder for its GiB, in a folder for 32 of those
- *     whole/facts.json               the snapshot that was read
- *     whole/pieces                   the length and the checksum of each piece
+ * - `vm.json`: the spec
+ * - `volumes/NN/GROUP/GIB/OFFSET`: a piece, in a folder for its GiB, in a folder for 32 of those
+ * - `whole/facts.json`: the snapshot that was read
+ * - `whole/pieces`: the length and the checksum of each piece
  */
 
 /** Media type of an export. */

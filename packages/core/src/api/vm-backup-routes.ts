@@ -22,13 +22,13 @@ export const backupViewSchema = z.object({
   id: z.string(),
   target: z.string(),
   vm: z.string(),
-  /** Tells apart VMs that have had one name. Earlier releases do not send it. */
+  /** Distinguishes VMs that have had the same name. Earlier releases do not send it. */
   vmUid: z.string().optional(),
   /** The name of the cluster that made it. */
   cluster: z.string(),
   /** The id of that cluster. Earlier releases do not send it. */
   clusterId: z.string().optional(),
-  /** The moment of its data. */
+  /** When its data was captured. */
   atMs: z.number(),
   /** The log index of its job. Earlier releases do not send it. */
   order: z.int().optional(),
@@ -37,7 +37,7 @@ export const backupViewSchema = z.object({
   consistency: z.string(),
   /** The size of all its volumes. */
   sizeMib: z.int(),
-  /** Of a copy: the id of the backup in its first target. */
+  /** For a copy: the id of the backup in its first target. */
   original: z.string().optional(),
 });
 /** A backup in a repository. */
@@ -60,35 +60,42 @@ export type ScheduleView = z.infer<typeof scheduleViewSchema>;
 
 /** A job as clients see it. */
 export const jobViewSchema = backupJobSchema.omit({ saved: true }).extend({
-  /** The job in its way. It has no name if the caller may not see it. */
+  /** The job that blocks this job. It has no name if the caller may not see it. */
   waitsFor: z.object({ name: z.string().optional(), type: backupJobSchema.shape.type }).optional(),
 });
 /** A job as clients see it. */
 export type JobView = z.infer<typeof jobViewSchema>;
 
 const target = nameSchema.optional();
-const named = z.strictObject({ name: vmNameSchema });
-const ofTarget = z.strictObject({ name: nameSchema });
-const inProject = readQuerySchema.extend({ project: projectNameSchema.optional() });
+const nameParams = z.strictObject({ name: vmNameSchema });
+const targetParams = z.strictObject({ name: nameSchema });
+const projectQuery = readQuerySchema.extend({ project: projectNameSchema.optional() });
 /** Whether the key of a target also opens the secrets. A new target's key does by default. */
 const secrets = z.boolean().optional();
 const quiesce = z.boolean().default(false);
 /** `backup` is 8 to 64 digits of an id, or the name of a VM in `project`, which means its newest backup. */
-const chosen = z.strictObject({ backup: z.string().min(1).max(64), project: projectNameSchema.optional(), target });
-/** The host and the pool of the new VM, and whether it starts. `strict` refuses it instead of leaving a setting out. */
-const placed = {
+const backupRefSchema = z.strictObject({
+  backup: z.string().min(1).max(64),
+  project: projectNameSchema.optional(),
+  target,
+});
+/**
+ * The host and the pool of the new VM, and whether it starts. `strict` refuses the request instead of dropping a
+ * setting.
+ */
+const newVmFields = {
   host: nameSchema.optional(),
   pool: nameSchema.optional(),
   start: z.boolean().default(true),
   strict: z.boolean().optional(),
 };
-const started = { type: 'json', schema: z.object({ job: jobViewSchema, notes: z.array(z.string()) }) } as const;
-const scheduled = {
+const jobAnswer = { type: 'json', schema: z.object({ job: jobViewSchema, notes: z.array(z.string()) }) } as const;
+const scheduleAnswer = {
   type: 'json',
   schema: changeResponseSchema.extend({ schedule: scheduleViewSchema, ...noteShape, notes: z.array(z.string()) }),
 } as const;
-const EDIT = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
-const REPOSITORY = ['N3X_DRIVER', 'N3X_CORRUPT'] as const;
+const EDIT_ERRORS = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
+const REPOSITORY_ERRORS = ['N3X_DRIVER', 'N3X_CORRUPT'] as const;
 
 /** Routes of backups, by operation id. */
 export const VM_BACKUP_ROUTES = routeTable('backups', {
@@ -108,54 +115,54 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
     description: 'The host opens the repository with the key, and creates it if it is missing.',
     access: { action: 'govern', resource: 'backuptarget', verb: 'add' },
     dryRun: true,
-    params: ofTarget,
+    params: targetParams,
     body: targetSettingsSchema.extend({ secrets }),
     answer: { type: 'json', schema: changeResponseSchema.extend({ isNewRepository: z.boolean(), ...noteShape }) },
-    errors: [...EDIT, ...REPOSITORY],
+    errors: [...EDIT_ERRORS, ...REPOSITORY_ERRORS],
   },
   setBackupTarget: {
     method: 'POST',
     path: '/v1/backup-targets/:name/settings',
     summary: 'Change the files of a backup target, or whether its key opens the secrets',
     access: { action: 'govern', resource: 'backuptarget', verb: 'set' },
-    params: ofTarget,
+    params: targetParams,
     body: targetFilesSchema.extend({ secrets }),
     answer: { type: 'json', schema: changeResponseSchema.extend(noteShape) },
-    errors: [...EDIT, ...REPOSITORY],
+    errors: [...EDIT_ERRORS, ...REPOSITORY_ERRORS],
   },
   removeBackupTarget: {
     method: 'DELETE',
     path: '/v1/backup-targets/:name',
     summary: 'Remove a backup target, and leave its repository as it is',
     access: { action: 'govern', resource: 'backuptarget', verb: 'remove' },
-    params: ofTarget,
+    params: targetParams,
     answer: { type: 'json', schema: changeResponseSchema },
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
   verifyBackupTarget: {
     method: 'POST',
     path: '/v1/backup-targets/:name/verify',
     summary: 'Start a job that reads and checks a whole repository',
     access: { action: 'govern', resource: 'backuptarget', verb: 'verify' },
-    params: ofTarget,
-    answer: started,
-    errors: EDIT,
+    params: targetParams,
+    answer: jobAnswer,
+    errors: EDIT_ERRORS,
   },
   pruneBackupTarget: {
     method: 'POST',
     path: '/v1/backup-targets/:name/prune',
     summary: 'Start a job that deletes expired backups and unused data',
     access: { action: 'govern', resource: 'backuptarget', verb: 'prune' },
-    params: ofTarget,
-    answer: started,
-    errors: EDIT,
+    params: targetParams,
+    answer: jobAnswer,
+    errors: EDIT_ERRORS,
   },
   listBackupSchedules: {
     method: 'GET',
     path: '/v1/backup-schedules',
     summary: 'List backup schedules',
     access: { action: 'read', resource: 'backupschedule', verb: 'list', anywhere: true },
-    query: inProject,
+    query: projectQuery,
     answer: { type: 'json', schema: listSchema(scheduleViewSchema) },
     errors: READ,
   },
@@ -165,10 +172,10 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
     summary: 'Add a backup schedule',
     access: { action: 'write', resource: 'backupschedule', verb: 'add' },
     dryRun: true,
-    params: named,
+    params: nameParams,
     body: scheduleSettingsSchema.partial({ target: true }),
-    answer: scheduled,
-    errors: EDIT,
+    answer: scheduleAnswer,
+    errors: EDIT_ERRORS,
   },
   setBackupSchedule: {
     method: 'POST',
@@ -178,19 +185,19 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
       'A new `keep` applies to the backups that the schedule has made, and may delete some. Null turns `copyTo`, `verifyDays` or `testDays` off.',
     access: { action: 'write', resource: 'backupschedule', verb: 'set' },
     dryRun: true,
-    params: named,
+    params: nameParams,
     body: scheduleChangesSchema,
-    answer: scheduled,
-    errors: EDIT,
+    answer: scheduleAnswer,
+    errors: EDIT_ERRORS,
   },
   removeBackupSchedule: {
     method: 'DELETE',
     path: '/v1/backup-schedules/:name',
     summary: 'Remove a backup schedule, and keep its backups',
     access: { action: 'write', resource: 'backupschedule', verb: 'remove' },
-    params: named,
+    params: nameParams,
     answer: { type: 'json', schema: changeResponseSchema },
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
   listBackups: {
     method: 'GET',
@@ -198,9 +205,9 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
     summary: 'List the backups in the repositories',
     description: 'Backups of other clusters are for admins only. `problems` names the targets that could not be read.',
     access: { action: 'read', resource: 'backup', verb: 'list', anywhere: true },
-    query: inProject.extend({ vm: vmNameSchema.optional(), target }),
+    query: projectQuery.extend({ vm: vmNameSchema.optional(), target }),
     answer: { type: 'json', schema: listSchema(backupViewSchema).extend({ problems: z.array(z.string()) }) },
-    errors: [...READ, 'N3X_NOT_FOUND', 'N3X_REFUSED', ...REPOSITORY],
+    errors: [...READ, 'N3X_NOT_FOUND', 'N3X_REFUSED', ...REPOSITORY_ERRORS],
   },
   createBackup: {
     method: 'POST',
@@ -208,19 +215,19 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
     summary: 'Start a backup of a VM',
     access: { action: 'operate', resource: 'backup', verb: 'create' },
     dryRun: true,
-    params: named,
+    params: nameParams,
     body: z.strictObject({ target, quiesce, full: z.boolean().default(false) }),
-    answer: started,
-    errors: EDIT,
+    answer: jobAnswer,
+    errors: EDIT_ERRORS,
   },
   getBackupManifest: {
     method: 'GET',
     path: '/v1/backups/manifest',
     summary: 'Show the spec and the volumes of the VM in a backup',
     access: { action: 'write', resource: 'backup', verb: 'restore', anywhere: true },
-    query: chosen,
+    query: backupRefSchema,
     answer: { type: 'json', schema: manifestSchema },
-    errors: [...READ, 'N3X_NOT_FOUND', 'N3X_REFUSED', ...REPOSITORY],
+    errors: [...READ, 'N3X_NOT_FOUND', 'N3X_REFUSED', ...REPOSITORY_ERRORS],
   },
   restoreBackup: {
     method: 'POST',
@@ -231,36 +238,38 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
       'With `inPlace`, the existing VM gets the data, and its old volumes stay without a VM. That needs `volume.restore`, `vm.wipe`, `vm.stop` and `vm.start`.',
     access: { action: 'write', resource: 'backup', verb: 'restore', anywhere: true },
     dryRun: true,
-    body: chosen.extend({ as: vmNameSchema.optional(), inPlace: z.boolean().optional(), ...placed }),
-    answer: started,
-    errors: [...EDIT, ...REPOSITORY],
+    body: backupRefSchema.extend({ as: vmNameSchema.optional(), inPlace: z.boolean().optional(), ...newVmFields }),
+    answer: jobAnswer,
+    errors: [...EDIT_ERRORS, ...REPOSITORY_ERRORS],
   },
   testBackup: {
     method: 'POST',
     path: '/v1/backups/test',
     summary: 'Start a job that boots a backup without a network',
     access: { action: 'write', resource: 'backup', verb: 'test', anywhere: true },
-    body: chosen.extend({ host: placed.host, pool: placed.pool }),
-    answer: started,
-    errors: [...EDIT, ...REPOSITORY],
+    body: backupRefSchema.extend({ host: newVmFields.host, pool: newVmFields.pool }),
+    answer: jobAnswer,
+    errors: [...EDIT_ERRORS, ...REPOSITORY_ERRORS],
   },
   verifyBackup: {
     method: 'POST',
     path: '/v1/backups/verify',
     summary: 'Start a job that checks a repository and reads one backup',
     access: { action: 'operate', resource: 'backup', verb: 'verify', anywhere: true },
-    body: chosen,
-    answer: started,
-    errors: [...EDIT, ...REPOSITORY],
+    body: backupRefSchema,
+    answer: jobAnswer,
+    errors: [...EDIT_ERRORS, ...REPOSITORY_ERRORS],
   },
   deleteBackup: {
     method: 'POST',
     path: '/v1/backups/delete',
     summary: 'Start a job that deletes one backup',
     access: { action: 'write', resource: 'backup', verb: 'delete', anywhere: true },
-    body: chosen.extend({ backup: z.string().regex(/^[0-9a-f]{8,64}$/, 'name the id of a backup, not its VM') }),
-    answer: started,
-    errors: [...EDIT, ...REPOSITORY],
+    body: backupRefSchema.extend({
+      backup: z.string().regex(/^[0-9a-f]{8,64}$/, 'name the id of a backup, not its VM'),
+    }),
+    answer: jobAnswer,
+    errors: [...EDIT_ERRORS, ...REPOSITORY_ERRORS],
   },
   listBackupJobs: {
     method: 'GET',
@@ -268,7 +277,7 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
     summary: 'List backup jobs, oldest first',
     description: '`warnings` names the VMs whose backups have a problem, also if they have no job.',
     access: { action: 'read', resource: 'backup', verb: 'list', anywhere: true },
-    query: inProject,
+    query: projectQuery,
     answer: { type: 'json', schema: listSchema(jobViewSchema).extend({ warnings: z.array(warningSchema).optional() }) },
     errors: READ,
   },
@@ -277,7 +286,7 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
     path: '/v1/backup-jobs/:name',
     summary: 'Show one backup job',
     access: { action: 'read', resource: 'backup', verb: 'get' },
-    params: named,
+    params: nameParams,
     query: readQuerySchema,
     answer: { type: 'json', schema: jobViewSchema },
     errors: [...READ, 'N3X_NOT_FOUND'],
@@ -287,9 +296,9 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
     path: '/v1/backup-jobs/:name/cancel',
     summary: 'Cancel a backup job',
     access: { action: 'write', resource: 'backup', verb: 'cancel' },
-    params: named,
+    params: nameParams,
     answer: { type: 'json', schema: changeResponseSchema },
-    errors: EDIT,
+    errors: EDIT_ERRORS,
   },
   exportVm: {
     method: 'POST',
@@ -297,17 +306,17 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
     summary: 'Start an export of a VM',
     description: 'It takes a snapshot. Get the file of the job within a minute.',
     access: { action: 'write', resource: 'vm', verb: 'export' },
-    params: named,
+    params: nameParams,
     body: z.strictObject({ quiesce }),
-    answer: started,
-    errors: EDIT,
+    answer: jobAnswer,
+    errors: EDIT_ERRORS,
   },
   getVmExport: {
     method: 'GET',
     path: '/v1/backup-jobs/:name/file',
     summary: 'Get the file of an export',
     access: { action: 'write', resource: 'backup', verb: 'download' },
-    params: named,
+    params: nameParams,
     answer: { type: 'bytes', mediaType: ARCHIVE_MEDIA_TYPE },
     errors: [...READ, 'N3X_NOT_FOUND', 'N3X_CONFLICT', 'N3X_UNREACHABLE', 'N3X_STORAGE'],
   },
@@ -317,10 +326,10 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
     summary: 'Start creating a VM from a file',
     description: '`manifest` is the `vm.json` of the file. Send the whole file within a minute.',
     access: { action: 'write', resource: 'vm', verb: 'import' },
-    params: named,
-    body: z.strictObject({ manifest: manifestSchema, ...placed }),
-    answer: started,
-    errors: EDIT,
+    params: nameParams,
+    body: z.strictObject({ manifest: manifestSchema, ...newVmFields }),
+    answer: jobAnswer,
+    errors: EDIT_ERRORS,
   },
   openVmImport: {
     method: 'GET',
@@ -328,7 +337,7 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
     summary: 'Send the file of an import',
     description: `Needs the headers \`Connection: Upgrade\` and \`Upgrade: ${IMPORT_UPGRADE}\`. Send the file after the answer 101. The job has the result.`,
     access: { action: 'write', resource: 'vm', verb: 'import' },
-    params: named,
+    params: nameParams,
     answer: { type: 'upgrade', protocol: IMPORT_UPGRADE },
     errors: [...READ, 'N3X_NOT_FOUND', 'N3X_CONFLICT', 'N3X_UNREACHABLE', 'N3X_STORAGE'],
   },

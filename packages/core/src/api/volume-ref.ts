@@ -17,20 +17,21 @@ export function isVolumeUid(ref: string): boolean {
 }
 
 /**
- * The volumes that `ref` means: by uid, by name, by `VM.NAME` or by `VM-NAME`, where the VM may lack its project. The
- * first of these ways that fits decides. A replaced volume has the names of its successor, so it comes last.
+ * Returns the volumes that match `ref`: by uid, by name, by `VM.NAME` or by `VM-NAME`, where the VM's project may be
+ * omitted. The first of these forms that matches wins. Replaced volumes are tried last, because they share their names
+ * with their successors.
  */
 export function volumesCalled<T extends VolumeNames>(ref: string, volumes: readonly T[]): T[] {
   const short = (owner: string): string => owner.slice(owner.indexOf('.') + 1);
-  const ways: readonly ((volume: T) => boolean)[] = [
+  const matchers: readonly ((volume: T) => boolean)[] = [
     ({ uid }) => ref === uid,
     ({ owner, name }) => ref === name || ref === `${owner}.${name}`,
     ({ owner, name }) => [`${owner}-${name}`, `${short(owner)}-${name}`, `${short(owner)}.${name}`].includes(ref),
   ];
   for (const isReplaced of [false, true]) {
-    for (const fits of ways) {
+    for (const fits of matchers) {
       const found = volumes.filter((volume) => volume.isReplaced === isReplaced && fits(volume));
-      // A kept volume may have the names of the one that its last VM has now.
+      // Prefer the attached volume: a detached one may have the same names as a current volume of its former VM.
       const attached = found.filter(({ vm, name }) => vm !== null && ref !== name);
       if (found.length > 0) return attached.length === 1 ? attached : found;
     }
@@ -38,7 +39,7 @@ export function volumesCalled<T extends VolumeNames>(ref: string, volumes: reado
   return [];
 }
 
-/** Why `ref` cannot be used for several volumes. */
+/** Returns the error message for a `ref` that matches several volumes. */
 export function ambiguousText(ref: string, found: readonly { uid: string; vm: string | null }[]): string {
   const uids = found.slice(0, 8).map(({ uid, vm }) => `${uid}${vm === null ? '' : ` of VM ${vm}`}`);
   return `${ref} is ambiguous (${uids.join(', ')}): use one of these uids`;

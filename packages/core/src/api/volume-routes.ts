@@ -82,7 +82,10 @@ export const volumeViewSchema = z.object({
   moveFailure: z.string().nullable(),
   /** Whether it outlives its VM. */
   keep: z.boolean(),
-  /** The uid of the volume whose snapshots it has taken over. Absent when it replaced none. */
+  /**
+   * The id of the history that it continues: the uid of the volume whose snapshots it has taken over. Absent if it
+   * replaced no volume.
+   */
   line: z.string().optional(),
   /** Set until its host has made it from a snapshot, a backup or a file. */
   restoring: z.object({ snapshot: z.string().nullable(), problem: z.string().nullable() }).optional(),
@@ -96,7 +99,7 @@ export const volumeViewSchema = z.object({
   protection: protectionSchema.optional(),
   /** Its scheduled snapshots, and which are kept, as in `24h,7d`. Absent when it has no schedule. */
   schedule: z.object({ everySeconds: z.int(), keep: z.string(), problem: z.string().nullable() }).optional(),
-  /** The replicas of its VM. Absent when that is not replicated. */
+  /** The replicas of its VM. Absent when the VM is not replicated. */
   replicas: replicasViewSchema.optional(),
   /** Set for a volume in a mirrored pool. `peer` has the second image of DRBD, and can take over while it is `inSync`. */
   mirror: z
@@ -106,11 +109,11 @@ export const volumeViewSchema = z.object({
       peer: z.object({ host: z.string(), inSync: z.boolean(), reachable: z.boolean() }).nullable(),
       /** The host that is about to replace the peer. */
       nextPeer: z.string().optional(),
-      /** DRBD: the end of the last whole comparison of both images, in ms since 1970. */
+      /** DRBD: when the last full comparison of both images ended, in ms since 1970. */
       comparedAtMs: z.number().optional(),
-      /** DRBD: how far the present comparison is. */
+      /** DRBD: the progress of the current comparison. */
       comparedMib: z.int().optional(),
-      /** DRBD: what a comparison has found on `host`, until a whole one finds nothing. */
+      /** DRBD: the difference that a comparison found on `host`. It stays until a full comparison finds none. */
       difference: z.object({ atMs: z.number(), kib: z.int(), host: z.string(), isRepaired: z.boolean() }).optional(),
       /** The TCP port of DRBD. */
       port: z.int().nullable(),
@@ -123,7 +126,9 @@ export const volumeViewSchema = z.object({
 /** A volume as clients see it. */
 export type VolumeView = z.infer<typeof volumeViewSchema>;
 
-/** A pool as all users of volumes see it. Its size and usage would tell about other projects. */
+/**
+ * A pool as all users of volumes see it. It omits size and usage, which would reveal information about other projects.
+ */
 export const poolOfferSchema = poolViewSchema
   .pick({ name: true, can: true, failure: true, replicateSeconds: true, replicas: true })
   .extend({ host: z.string() });
@@ -142,7 +147,10 @@ export const volumeChangeResponseSchema = z.object({
 });
 
 const volumeCreateResponseSchema = volumeChangeResponseSchema.extend({
-  /** The protections that end. They are not in `notes`, which tell n3xctl that the VM runs. */
+  /**
+   * Notes on the data protections that the new volume ends. They are separate from `notes`, because n3xctl infers from
+   * `notes` that the VM runs.
+   */
   ended: z.object(noteShape).optional(),
 });
 

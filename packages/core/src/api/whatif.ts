@@ -1,6 +1,6 @@
 /**
- * What `n3xctl whatif` and `n3x-sim whatif` exchange. The simulator reads the request as one line of JSON, followed by a
- * backup. It writes one line of JSON.
+ * The protocol between `n3xctl whatif` and `n3x-sim whatif`. The simulator reads the request as one line of JSON,
+ * followed by a cluster backup. It writes one line of JSON.
  */
 import { z } from 'zod';
 import { ERROR_CODES } from '../base/errors.ts';
@@ -51,17 +51,17 @@ export const whatifRequestSchema = z.strictObject({
   leader: nameSchema,
   runs: z.int().min(1).max(RUNS_MAX),
   timeMs: z.number().positive(),
-  /** They last for the whole of each run. */
+  /** Link profiles that apply to hosts throughout each run. */
   shapes: z.array(shapedSchema).optional(),
 });
 /** A request to the simulator. */
 export type WhatifRequest = z.infer<typeof whatifRequestSchema>;
 
 const rangeSchema = z.tuple([z.number(), z.number()]).readonly();
-/** The least and the most, in ms. */
+/** The minimum and the maximum, in ms. */
 export type Range = z.infer<typeof rangeSchema>;
 
-/** One VM over all runs. Its fate is the worst one. */
+/** The result for one VM over all runs. It shows the worst outcome. */
 const vmAnswerSchema = vmFateSchema.omit({ to: true }).extend({
   outcome: z.enum([...vmFateSchema.shape.outcome.options, 'restarts']),
   /** Number of runs with this outcome. */

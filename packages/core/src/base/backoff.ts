@@ -1,4 +1,4 @@
-/** The time between two attempts. Every retry with a growing delay takes it from here. */
+/** Computes the exponential back-off between attempts. Every retry with a growing delay uses this file. */
 
 /** The first and the longest delay, in ms. */
 export type BackoffLimits = readonly [firstMs: number, lastMs: number];

@@ -89,7 +89,10 @@ export class N3xError extends Error {
   }
 }
 
-/** Whether n3xd lacks the route, because it is older. In every release, an object that is not found has details. */
+/**
+ * Whether the error means that an older n3xd lacks the route. In every release, the error for a missing object has
+ * details, and this error has none.
+ */
 export function isUnknownRoute(error: unknown): boolean {
   return error instanceof N3xError && error.code === ERROR_CODES.notFound && error.details === undefined;
 }
@@ -99,18 +102,21 @@ export function describeError(error: unknown): string {
   const parts: string[] = [];
   let current: unknown = error;
   for (let depth = 0; depth < 8 && current !== undefined && current !== null; depth++) {
-    parts.push(textOf(current));
+    parts.push(messageOf(current));
     current = current instanceof Error ? current.cause : undefined;
   }
   return parts.join(': ');
 }
 
-/** Libraries sometimes reject with an event instead of an error; the event may carry the error. */
-function textOf(thrown: unknown): string {
+/**
+ * Returns the message of a thrown value. Libraries sometimes reject with an event instead of an error, and the event
+ * may carry the error.
+ */
+function messageOf(thrown: unknown): string {
   if (thrown instanceof Error) return thrown.message === '' ? thrown.name : thrown.message;
   if (typeof thrown !== 'object' || thrown === null) return String(thrown);
   const { error, detail, message, type } = thrown as Readonly<Record<string, unknown>>;
-  for (const inner of [error, detail]) if (inner instanceof Error) return textOf(inner);
+  for (const inner of [error, detail]) if (inner instanceof Error) return messageOf(inner);
   if (typeof message === 'string' && message !== '') return message;
   if (type === 'close') return 'the connection was closed';
   return typeof type === 'string' ? `ended by the event "${type}"` : `an error without a message (${keysOf(thrown)})`;

@@ -1,4 +1,4 @@
-/** A list for a message, which must stay short: `a, b and 3 more`. */
-export function firstFew(items: readonly (string | number)[], most: number): string {
-  return items.slice(0, most).join(', ') + (items.length > most ? ` and ${items.length - most} more` : '');
+/** Formats a list for a message, and abbreviates it after a maximum number of items: `a, b and 3 more`. */
+export function firstFew(items: readonly (string | number)[], max: number): string {
+  return items.slice(0, max).join(', ') + (items.length > max ? ` and ${items.length - max} more` : '');
 }

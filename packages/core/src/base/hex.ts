@@ -1,6 +1,9 @@
 const BYTES = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
 
-/** The eight hex digits of a 32-bit word. `toString(16)` is slow for words with the highest bit. */
+/**
+ * Formats a 32-bit word as eight hex digits. It uses a table, because `toString(16)` is slow when the highest bit is
+ * set.
+ */
 export function hex(word: number): string {
   return `${BYTES[word >>> 24]}${BYTES[(word >>> 16) & 255]}${BYTES[(word >>> 8) & 255]}${BYTES[word & 255]}`;
 }

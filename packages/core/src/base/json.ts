@@ -1,9 +1,12 @@
-/** JSON that may be damaged. */
+/** Parses JSON that may be malformed. */
 
-/** The value of a JSON text; undefined for other text. The parser's message is dropped, because it quotes the text. */
+/**
+ * Returns the parsed value, or undefined for invalid JSON. The parser's message is dropped, because it quotes the
+ * input.
+ */
 export function parseJson(text: string): unknown {
   try {
-    // Callers pass this for a missing file, and an exception is slow.
+    // Callers pass an empty string for a missing file, and an exception is slow.
     return text === '' ? undefined : JSON.parse(text);
   } catch {
     return undefined;

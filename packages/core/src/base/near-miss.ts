@@ -35,9 +35,9 @@ export function editDistance(a: string, b: string, limit: number): number {
 }
 
 /**
- * The candidate closest to `name`, if it is close enough to be a typo: at most one change in three characters, and
- * never more than three. Case is ignored. Undefined if several are equally close. `typed` is the number of characters
- * that count for this, if n3x has added others.
+ * Returns the candidate closest to `name`, if it is close enough to be a typo: at most one edit per three characters,
+ * and never more than three. Case is ignored. Returns undefined if several are equally close. If n3x has added
+ * characters to `name`, `typed` is the number that the user typed, and sets the limit.
  */
 export function nearest(name: string, candidates: Iterable<string>, typed = name.length): string | undefined {
   if (name.length === 0 || name.length > MAX_LENGTH) return undefined;

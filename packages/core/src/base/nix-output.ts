@@ -1,35 +1,37 @@
 /** Reads the errors that Nix prints, for n3xd and n3xctl. The wording changes between versions; this knows all since 2.8. */
 
-/** Lines in a message: of a builder's log before its failure, and of an error after its first line. */
+/**
+ * Maximum numbers of lines that a message quotes: from the builder's log before the failure, and from the error after
+ * its first line.
+ */
 const LOG_LINES = 5;
 const ERROR_LINES = 3;
 
 const NETWORK =
   /unable to download|(?:Couldn't|Could not) (?:resolve host|connect to server)|timed out|Connection (?:refused|reset)/i;
-/** How Nix says that `git fetch` failed. Git itself says why, in a separate line. */
+/** Matches Nix's message for a failed `git fetch`. Git prints the cause on a separate line. */
 const GIT_FETCH = /program ['"]git['"] failed|failed to fetch git repository/i;
-/** After a failed fetch, Nix before 2.31 goes on with its cache, and then only misses the commit. */
+/** After a failed fetch, Nix before 2.31 continues with its cache, and then reports only the missing commit. */
 const NO_REVISION = /Cannot find Git revision/;
-const GIT_SAYS = /^(?:fatal|ssh|[^\s@]+@[^\s:]+): /;
+const GIT_ERROR = /^(?:fatal|ssh|[^\s@]+@[^\s:]+): /;
 /** `--print-build-logs` prefixes each line with the name of its derivation. */
 const BUILDER = /^([\w.+?=-]+)> /;
-/** Lines around an error in Nix's output: places in files, traces, advice. */
-const AROUND =
-  /^(?:\d+\||\||\u2026 |\(use '--show-trace'|\(stack trace truncated|For full logs|nix log |Output paths:)/;
+/** Matches the lines around an error that are dropped: source excerpts, traces and advice. */
+const NOISE = /^(?:\d+\||\||\u2026 |\(use '--show-trace'|\(stack trace truncated|For full logs|nix log |Output paths:)/;
 
 /** An error from Nix's output. */
-export interface ToldError {
+export interface NixError {
   /** Its first line. */
   readonly first: string;
-  /** The error with its context: the end of the builder's log, the place in a file. */
+  /** The error with its context: the end of the builder's log, and the location in a file. */
   readonly whole: string;
 }
 
 /**
- * The error in Nix's output: the first one with a text. Since Nix 2.20, traces come before it, under an `error:` line
- * without a text. Without any error, the end of the output.
+ * Extracts the first error that has a message from Nix's output. Since Nix 2.20, traces precede it, under an empty
+ * `error:` line. If there is no error, returns the end of the output.
  */
-export function errorOf(output: string): ToldError {
+export function errorOf(output: string): NixError {
   const lines = linesOf(output);
   const at = lines.findIndex((line) => /^error:\s*\S/.test(line));
   const first = lines[at];
@@ -53,9 +55,9 @@ function logOf(error: string, lines: readonly string[]): string[] {
 export function fetchProblem(output: string): string | undefined {
   const { first } = errorOf(output);
   if (NETWORK.test(first)) return first;
-  const said = linesOf(output).find((line) => GIT_SAYS.test(line));
-  if (GIT_FETCH.test(first)) return said ?? first;
-  return NO_REVISION.test(first) ? said : undefined;
+  const gitError = linesOf(output).find((line) => GIT_ERROR.test(line));
+  if (GIT_FETCH.test(first)) return gitError ?? first;
+  return NO_REVISION.test(first) ? gitError : undefined;
 }
 
 function linesOf(output: string): string[] {
@@ -64,5 +66,5 @@ function linesOf(output: string): string[] {
     .replace(/error:\s+(?=Failed assertions:)/, 'error: ')
     .split('\n')
     .map((line) => line.trim())
-    .filter((line) => line !== '' && !AROUND.test(line));
+    .filter((line) => line !== '' && !NOISE.test(line));
 }

@@ -1,17 +1,22 @@
-/** Removes secrets from texts: known ones by value, also when encoded or cut off, and others by their form. */
+/**
+ * Removes secrets from strings. Registered secrets are found by value, even when encoded or truncated. Other secrets
+ * are found by patterns. A form of a secret is one way to write it, such as plain, hex or base64.
+ */
 
 /** The text that replaces a secret. */
 export const REMOVED = '[removed]';
 
-/** Shorter secrets would match everywhere. */
-const SHORTEST = 4;
-/** A beginning of this length counts as the secret, because messages cut long values off. */
-const BEGINNING = 16;
-/** Characters kept of each form. After such a match, the rest of the line is removed too. */
-const KEPT = 384;
+/** Minimum length of a secret. Shorter ones would match everywhere. */
+const MIN_LENGTH = 4;
+/** A prefix of this length counts as the whole secret, because messages truncate long values. */
+const PREFIX_LENGTH = 16;
+/**
+ * Maximum number of characters stored of each form. After a match of this length, the rest of the line is removed too.
+ */
+const MAX_FORM_LENGTH = 384;
 
-/** Forms of secrets. The first group stays. */
-const FORMS: readonly RegExp[] = [
+/** Patterns that match secrets. The first capture group is kept, and the rest of the match is removed. */
+const SECRET_PATTERNS: readonly RegExp[] = [
   /()-----BEGIN [A-Z0-9 ]{0,32}PRIVATE KEY-----(?:[A-Za-z0-9+/=\s]|\\n)*/g,
   /()(?:n3xk_[0-9a-f_]{16,}|n3xl?\d\.[\w-]{16,}|AGE-SECRET-KEY-[0-9A-Z-]+|(?:gh[pousr]_|github_pat_|glpat-)[\w-]{16,})/g,
   /(:\/\/)(?!git@)[^\s/"']{1,1024}(?=@)/g,
@@ -23,44 +28,49 @@ const FORMS: readonly RegExp[] = [
   // Nix quotes the source around an error, and n3xd quotes wrong values in its configuration.
   /((?:^|\\n) +\d+\| ).+/gm,
   /(\.toml:\d+:\d+: ).+/g,
-  // The cluster has only hashes of keys and tokens, so their encodings are known only by their length.
+  // Long base64 strings. The cluster has only hashes of keys and tokens, so their encodings can be recognised only by
+  // their length.
   /()[A-Za-z0-9+/]{72,}/g,
   /^()[A-Za-z0-9+/]{60,}={0,2}$/gm,
 ];
 
-/** The ways in which programs write these bytes. Base64 has three, by the position within a longer text. */
+/**
+ * Returns the hex and base64 encodings of these bytes. Base64 has three variants, depending on the alignment within a
+ * longer string.
+ */
 function encodings(bytes: Uint8Array): string[] {
-  const binary = String.fromCharCode(...bytes.subarray(0, KEPT));
-  const hex = Array.from(bytes.subarray(0, KEPT), (byte) => byte.toString(16).padStart(2, '0')).join('');
+  const binary = String.fromCharCode(...bytes.subarray(0, MAX_FORM_LENGTH));
+  const hex = Array.from(bytes.subarray(0, MAX_FORM_LENGTH), (byte) => byte.toString(16).padStart(2, '0')).join('');
   const inner = [0, 1, 2].map((skip) => btoa(binary.slice(skip)).replace(/.=+$/, ''));
   const base64 = [btoa(binary), ...inner].flatMap((text) => [text, text.replaceAll('+', '-').replaceAll('/', '_')]);
   return [hex, hex.toUpperCase(), ...base64].filter((text) => text.length >= 8);
 }
 
-function slot(text: string, at: number): number {
+/** Hashes the first few characters at `at` to an index into the table of possible starts. */
+function startHash(text: string, at: number): number {
   let hash = 0;
-  for (let i = 0; i < SHORTEST; i++) hash = hash * 61 + text.charCodeAt(at + i);
+  for (let i = 0; i < MIN_LENGTH; i++) hash = hash * 61 + text.charCodeAt(at + i);
   return hash & 0x3ffff;
 }
 
-/** A set of secrets. A search takes about the same time for any number of them. */
+/** A set of secrets that can be removed from strings. A search takes about the same time for any number of secrets. */
 export class Redactor {
-  /** Each form, by its beginning. */
+  /** All forms of all secrets, keyed by their prefix. */
   readonly #forms = new Map<string, Set<string>>();
-  /** Marks the first characters of all forms. */
+  /** A hash table that flags the first characters of every form, so that a search skips most positions quickly. */
   readonly #starts = new Uint8Array(0x40000);
   readonly #names: ReadonlySet<string>;
 
-  /** `names` stay readable although a private text contains them. */
+  /** `names` are never redacted merely because a private string contains them. */
   constructor(names: Iterable<string> = []) {
     this.#names = new Set(names);
   }
 
   #add(whole: string): void {
-    const form = whole.slice(0, KEPT);
-    if (form.length < SHORTEST) return;
-    this.#starts[slot(form, 0)] = 1;
-    const beginning = form.slice(0, BEGINNING);
+    const form = whole.slice(0, MAX_FORM_LENGTH);
+    if (form.length < MIN_LENGTH) return;
+    this.#starts[startHash(form, 0)] = 1;
+    const beginning = form.slice(0, PREFIX_LENGTH);
     this.#forms.set(beginning, (this.#forms.get(beginning) ?? new Set<string>()).add(form));
   }
 
@@ -77,7 +87,10 @@ export class Redactor {
     this.addPrivate(text);
   }
 
-  /** Adds a text of a user that may contain secrets: its lines, its quoted and assigned values, and its unusual words. */
+  /**
+   * Registers user content that may contain secrets: its lines, its quoted and assigned values, and its long words with
+   * digits.
+   */
   addPrivate(text: string): void {
     const lines = text.split('\n').map((line) => line.trim());
     const values = [...text.matchAll(/"([^"\n]*)"|'([^'\n]*)'|(?:=|: ?)([^\s"'=/][^\s"']*)/g)].map(
@@ -105,38 +118,39 @@ export class Redactor {
 
   /** The end of the longest secret that starts at `at`; 0 if none does. */
   #endOf(text: string, at: number): number {
-    for (let length = BEGINNING; length >= SHORTEST; length--) {
+    for (let length = PREFIX_LENGTH; length >= MIN_LENGTH; length--) {
       let longest = 0;
       for (const form of this.#forms.get(text.slice(at, at + length)) ?? []) {
         let same = 0;
         while (same < form.length && form[same] === text[at + same]) same++;
         longest = Math.max(longest, same);
       }
-      if (longest === KEPT) return text.indexOf('\n', at + KEPT) < 0 ? text.length : text.indexOf('\n', at + KEPT);
+      if (longest === MAX_FORM_LENGTH)
+        return text.indexOf('\n', at + MAX_FORM_LENGTH) < 0 ? text.length : text.indexOf('\n', at + MAX_FORM_LENGTH);
       if (longest > 0) return at + longest;
     }
     return 0;
   }
 
-  /** The places of known secrets. Overlapping ones are joined. */
+  /** Returns the ranges of `text` that contain registered secrets. Overlapping ranges are merged. */
   places(text: string): { start: number; end: number }[] {
     const found: { start: number; end: number }[] = [];
-    for (let start = 0; start + SHORTEST <= text.length; start++) {
-      const end = this.#starts[slot(text, start)] === 1 ? this.#endOf(text, start) : 0;
+    for (let start = 0; start + MIN_LENGTH <= text.length; start++) {
+      const end = this.#starts[startHash(text, start)] === 1 ? this.#endOf(text, start) : 0;
       if (end === 0) continue;
       const last = found.at(-1);
       if (last !== undefined && start <= last.end) last.end = Math.max(last.end, end);
       else found.push({ start, end });
-      if (end - start >= KEPT) start = end - BEGINNING;
+      if (end - start >= MAX_FORM_LENGTH) start = end - PREFIX_LENGTH;
     }
     return found;
   }
 
   /** The text without secrets. */
   clean(text: string): string {
-    // Both kinds are searched in the original, because removing one could hide the other.
+    // Search the original for both registered secrets and patterns, because removing one match could hide another.
     const places = this.places(text);
-    for (const form of FORMS) {
+    for (const form of SECRET_PATTERNS) {
       for (const { 0: all, 1: kept = '', index } of text.matchAll(form))
         places.push({ start: index + kept.length, end: index + all.length });
     }

@@ -1,9 +1,9 @@
-/** Work that a shell can interrupt, although the core has no timers. */
+/** Runs long computations as generators, so that the caller can interrupt them although the core has no timers. */
 
 /** Long work in short steps. The caller may do other things between any two of them. */
 export type Steps<T> = Generator<void, T, void>;
 
-/** Does all steps now. */
+/** Runs all steps without a pause, and returns the result. */
 export function complete<T>(steps: Steps<T>): T {
   for (;;) {
     const step = steps.next();
@@ -21,7 +21,10 @@ export function* mapInSteps<T, R>(items: Iterable<T>, each: (item: T) => R): Ste
   return results;
 }
 
-/** Counts small items of work, and returns true after each `items` of them. A step costs more than such an item. */
+/**
+ * Returns a function that is true on every `items`-th call. Loops use it to yield only now and then, because a yield
+ * costs more than one small item of work.
+ */
 export function stride(items: number): () => boolean {
   let count = 0;
   return () => ++count % items === 0;

@@ -19,12 +19,15 @@ export const TAR_TYPE = {
   sparse: 'S',
 } as const;
 
-/** The sum of a header's bytes, with spaces in place of the sum itself. */
-function sumOf(header: Uint8Array): number {
+/** Computes a header's checksum: the sum of its bytes, with spaces in place of the checksum field. */
+function checksumOf(header: Uint8Array): number {
   return header.reduce((sum, byte, at) => sum + (at >= AT.sum && at < AT.type ? 32 : byte), 0);
 }
 
-/** The header of a file of root. `name` is ASCII, and is cut after 100 characters. The type `x` is a record of pax. */
+/**
+ * Builds the header of a file owned by root. `name` is ASCII, and is truncated to 100 characters. The type `x` marks a
+ * pax record.
+ */
 export function tarHeader(name: string, bytes: number, atMs: number, { mode = 0o600, type = '0' } = {}): Uint8Array {
   const header = new Uint8Array(TAR_BLOCK);
   const put = (at: number, text: string): void =>
@@ -39,11 +42,11 @@ export function tarHeader(name: string, bytes: number, atMs: number, { mode = 0o
   put(AT.time, octal(Math.floor(atMs / 1000), 11));
   put(AT.type, type);
   put(AT.magic, ['ustar', '00'].join('\0'));
-  put(AT.sum, `${octal(sumOf(header), 6)}\0 `);
+  put(AT.sum, `${octal(checksumOf(header), 6)}\0 `);
   return header;
 }
 
-/** One entry of an archive. Its texts are bytes, with one character for each. */
+/** One entry of an archive. Its strings are raw bytes, one character per byte. */
 export interface TarEntry {
   /** The path as the archive has it. */
   readonly path: string;
@@ -72,7 +75,7 @@ function untilZero(bytes: Uint8Array): string {
   return latin1(bytes).split('\0', 1)[0] ?? '';
 }
 
-/** Reads a header. Undefined when the block is none. */
+/** Parses a header. Returns undefined if the block is not a valid header. */
 export function readTarHeader(header: Uint8Array, extension: TarExtension = {}): TarEntry | undefined {
   const text = (from: number, to: number): string => untilZero(header.subarray(from, to));
   const octal = (from: number, to: number): number => Number.parseInt(text(from, to), 8);
@@ -82,7 +85,7 @@ export function readTarHeader(header: Uint8Array, extension: TarExtension = {}):
       ? header.subarray(AT.size + 1, AT.time).reduce((sum, byte) => sum * 256 + byte, 0)
       : octal(AT.size, AT.time);
   const { path = text(0, AT.mode), target = text(AT.target, AT.magic), bytes = size } = extension;
-  if (header.length < TAR_BLOCK || octal(AT.sum, AT.type) !== sumOf(header) || !(bytes >= 0)) return undefined;
+  if (header.length < TAR_BLOCK || octal(AT.sum, AT.type) !== checksumOf(header) || !(bytes >= 0)) return undefined;
   const type = text(AT.type, AT.target) || TAR_TYPE.file;
   return {
     path,
@@ -117,7 +120,7 @@ export function readTarExtension({ type }: TarEntry, content: Uint8Array): TarEx
   };
 }
 
-/** The number of bytes that follow a content of this size in a tar file. */
+/** Returns the number of padding bytes that follow content of this size in a tar file. */
 export function tarPadding(bytes: number): number {
   return (TAR_BLOCK - (bytes % TAR_BLOCK)) % TAR_BLOCK;
 }

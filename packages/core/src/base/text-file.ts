@@ -1,16 +1,19 @@
-/** Text files as people and their programs save them. */
+/** Decodes users' text files, whatever editor or system saved them. */
 import { ERROR_CODES, N3xError } from './errors.ts';
 
 const REPLACEMENT = '\ufffd';
 
-/** Like {@link decodeText}, but wrong bytes become U+FFFD. It is for keys and other files whose free text is not used. */
+/**
+ * Like {@link decodeText}, but invalid bytes become U+FFFD. Use it for keys and other files whose free text is ignored.
+ */
 export function decodeLoosely(bytes: Uint8Array): string {
   return new TextDecoder(encodingOf(bytes)).decode(bytes).replace(/\r\n?/g, '\n');
 }
 
 /**
- * The text of a file: UTF-8, or UTF-16 as some Windows programs write it. A byte order mark is left out, and lines end with
- * `\n`. Throws `N3X_INVALID` for another encoding. With `parse`, bytes that do not reach its result may be wrong, as in comments.
+ * Decodes a file as UTF-8, or as UTF-16, which some Windows programs write. It drops a byte order mark, and converts
+ * line endings to LF. Throws `N3X_INVALID` for any other encoding. With `parse`, invalid bytes are tolerated if they do
+ * not reach its result, as in comments.
  */
 export function decodeText(bytes: Uint8Array, parse: (text: string) => unknown = String): string {
   const text = decodeLoosely(bytes);
@@ -32,7 +35,10 @@ function holds(check: () => boolean): boolean {
   }
 }
 
-/** What a web page or a word processor has left in a refused line, with the way out. */
+/**
+ * Detects what pasting from a web page or a word processor has left in a rejected line, and returns advice on fixing
+ * it.
+ */
 export function pasteHint(line: string): string | undefined {
   if (/^\s*(?:```|~~~)/.test(line)) return 'the line is a code fence of Markdown, remove it at both ends of the file';
   if (/(?:^|\s)(?:\/\/|\/\*)/.test(line)) return 'remove the comment, or in YAML and TOML begin it with #';
@@ -43,7 +49,7 @@ export function pasteHint(line: string): string | undefined {
 
 function encodingOf([first, second]: Uint8Array): string {
   if (first === undefined || second === undefined) return 'utf-8';
-  // Without a mark, the zero byte of an ASCII character shows the order.
+  // Without a byte order mark, the zero byte of an ASCII character shows the byte order.
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le';
   if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0)) return 'utf-16be';
   return 'utf-8';

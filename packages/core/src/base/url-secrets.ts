@@ -2,7 +2,10 @@
 
 const SCHEME = /^\s*(?:[a-z][a-z0-9+.-]{0,15}:){1,2}\/\//i;
 
-/** A URL without its login and its query. It may be malformed, so all before its last `@` counts as a login. */
+/**
+ * Removes the login and the query from a URL. The URL may be malformed, so everything before its last `@` counts as the
+ * login.
+ */
 export function withoutSecrets(text: string): string {
   const scheme = SCHEME.exec(text)?.[0] ?? '';
   const at = text.lastIndexOf('@');

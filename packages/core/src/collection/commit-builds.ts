@@ -1,4 +1,4 @@
-/** The VMs that hosts can build while a commit waits. */
+/** Finds the VM builds that hosts can run in advance, while a follow's commit waits to be deployed. */
 import type { Planned } from '../api/collection-routes.ts';
 import { findDeclarable } from '../machine/collection/members.ts';
 import { isGuest, vmsOf } from '../machine/follow/guests.ts';
@@ -12,7 +12,10 @@ import type { Vm } from '../model/vm/vm.ts';
 import { bootOf } from '../model/vm/vm-source.ts';
 import { specOf } from '../notes/vm-change.ts';
 
-/** The members of a set with its current template. One that would be refused is left out. */
+/**
+ * Returns the members that a set will have under its current template, both updated and new. Members that would be
+ * refused are omitted.
+ */
 function comingMembers(after: ClusterState, set: VmSet, { placements }: Planned): Vm[] {
   const { cluster, index } = after;
   const spec = memberSpec(set.name, specOf(set));
@@ -30,8 +33,8 @@ function comingMembers(after: ClusterState, set: VmSet, { placements }: Planned)
 }
 
 /**
- * The builds for a new or rebuilt object. `after` is the state after its plan. A VM that will not run or fits no host has
- * none, and neither has one that boots an image.
+ * Returns the builds for a new or rebuilt VM or set. `after` is the state after its plan. A VM needs no build if it
+ * will not run, fits no host, or boots an image.
  */
 export function buildsOf(after: ClusterState, planned: Planned): NonNullable<CommitPlan['builds']> {
   const guest = findDeclarable(after, planned);

@@ -1,4 +1,7 @@
-/** The notes that a follow keeps of the plans of a commit. Nobody watches its applies, so they would be lost. */
+/**
+ * Collects the notes from the plans of a commit, for its follow to store. Nobody watches a follow's applies, so the
+ * notes would otherwise be lost.
+ */
 import type { Declaration, Planned } from '../api/collection-routes.ts';
 import { firstFew } from '../base/first-few.ts';
 import { findDeclarable } from '../machine/collection/members.ts';
@@ -17,18 +20,20 @@ import {
 import { levelOf, type NoteCode } from '../model/note.ts';
 import { vmVolumes } from '../model/vm/vm.ts';
 
-/** The steps of a commit show when it takes effect, and the follow itself makes the change. */
-const NEEDLESS: ReadonlySet<string> = new Set<NoteCode>([
+/**
+ * Notes that a follow drops: its steps already show when a change takes effect, and the follow itself makes the change.
+ */
+const DROPPED_CODES: ReadonlySet<string> = new Set<NoteCode>([
   'NoRestart',
   'AtNextStart',
   'GuestRestarts',
   'GuestSwitches',
   'Followed',
 ]);
-const EMPTY: NoteCode = 'VolumeStartsEmpty';
-const UNDONE: NoteCode = 'RollbackUndone';
+const STARTS_EMPTY: NoteCode = 'VolumeStartsEmpty';
+const ROLLBACK_UNDONE: NoteCode = 'RollbackUndone';
 
-/** The notes of one object of a plan. `state` is the state before it. */
+/** Returns the notes to store for one object of a plan. `state` is the state before the plan. */
 export function notesOf(state: ClusterState, planned: Planned, isRebuilt: boolean): FollowNote[] {
   const { kind, name, notes, noteCodes = [] } = planned;
   const own = notes.map((message, at) => ({ kind, name, code: noteCodes[at] ?? '', message }));
@@ -36,12 +41,15 @@ export function notesOf(state: ClusterState, planned: Planned, isRebuilt: boolea
   const isUndone = isRebuilt && isGuest(guest) && hasDrift(guest) && leftBuild(guest)?.hasFailed === false;
   const message = 'a user has rolled it back, and this commit gives it another build';
   return [
-    ...own.filter(({ code }) => !NEEDLESS.has(code)),
-    ...(isUndone ? [{ kind, name, code: UNDONE, message }] : []),
+    ...own.filter(({ code }) => !DROPPED_CODES.has(code)),
+    ...(isUndone ? [{ kind, name, code: ROLLBACK_UNDONE, message }] : []),
   ];
 }
 
-/** For a commit that may mean to rename a VM. Its deletion waits for an approval anyway. */
+/**
+ * Warns if a commit looks like a rename: it deletes a VM, and creates another with an empty volume of the same name. A
+ * note is enough, because the deletion waits for an approval anyway.
+ */
 export function renameNotes(
   state: ClusterState,
   follow: Follow,
@@ -57,15 +65,15 @@ export function renameNotes(
     const former = deleted.find((vm) => vmVolumes(vm).some(({ name }) => fresh.includes(name)));
     if (former === undefined) return [];
     const { kind, name } = declared;
-    const wayOut = `run \`n3xctl vm rename ${former.name} ${name} --force\` and \`n3xctl follow resume ${follow.name}\``;
-    const message = `volume ${firstFew(fresh, 3)} starts empty, and the data of ${former.name} stays in detached volumes: to rename that VM, do not approve, but ${wayOut}`;
-    return { kind, name, code: EMPTY, message };
+    const remedy = `run \`n3xctl vm rename ${former.name} ${name} --force\` and \`n3xctl follow resume ${follow.name}\``;
+    const message = `volume ${firstFew(fresh, 3)} starts empty, and the data of ${former.name} stays in detached volumes: to rename that VM, do not approve, but ${remedy}`;
+    return { kind, name, code: STARTS_EMPTY, message };
   });
 }
 
-/** As many notes as a follow keeps, the gravest first. */
+/** Limits the notes to the number and length that a follow stores, the most serious first. */
 export function keptNotes(notes: readonly FollowNote[]): FollowNote[] {
-  const rank = ({ code }: FollowNote) => (code === EMPTY ? 0 : levelOf(code) === 'warning' ? 1 : 2);
+  const rank = ({ code }: FollowNote) => (code === STARTS_EMPTY ? 0 : levelOf(code) === 'warning' ? 1 : 2);
   return notes
     .toSorted((a, b) => rank(a) - rank(b))
     .slice(0, FOLLOW_NOTES_MAX)

@@ -1,6 +1,6 @@
 /**
- * Plans a commit of a follow. It cuts the applies of its collections into steps: a guest that restarts has a step of its
- * own, and deletions come last, because nothing can take them back.
+ * Plans a commit of a follow. It splits the applies of the commit's collections into steps. A guest that restarts has a
+ * step of its own, and deletions come last, because they cannot be undone.
  */
 import type { Declaration, Planned } from '../api/collection-routes.ts';
 import { ERROR_CODES, N3xError } from '../base/errors.ts';
@@ -43,14 +43,17 @@ export interface CommitContent {
   readonly hosts: readonly string[];
 }
 
-/** What the plans of a commit's collections find, beside the steps. */
+/** What planning a commit's collections yields in addition to the steps. */
 interface Findings {
   readonly builds: NonNullable<CommitPlan['builds']>;
   readonly notes: FollowNote[];
   readonly held: NonNullable<CommitPlan['held']>;
 }
 
-/** Characters of a change that the servers can pass on to all hosts together in time; see `loop/relay/entry-size.ts`. */
+/**
+ * Limit on a change's length in characters, multiplied by the number of hosts. The servers can relay this much in time;
+ * see `loop/relay/entry-size.ts`.
+ */
 const FLEET_LENGTH_MAX = 80 * 1024 * 1024;
 
 function refused(message: string, errorCode: string = ERROR_CODES.refused): N3xError {
@@ -61,6 +64,7 @@ function isGuest({ kind }: Pick<Item, 'kind'>): boolean {
   return kind === 'vm' || kind === 'vmset';
 }
 
+/** Returns the names of the NixOS hosts that the follow selects and that the commit has a configuration for. */
 function hostsFor(state: ClusterState, follow: Follow, configured: readonly string[]): string[] {
   const names = new Set(configured);
   return [...state.hosts()]
@@ -72,7 +76,7 @@ function hostsFor(state: ClusterState, follow: Follow, configured: readonly stri
     .map(({ name }) => name);
 }
 
-/** Two follows would undo each other's work. */
+/** Throws if another follow manages one of these hosts or collections. Two follows would undo each other's work. */
 function refuseShared(
   state: ClusterState,
   own: Follow,
@@ -95,16 +99,19 @@ function refuseShared(
   }
 }
 
-/** A file without `power` would leave a guest stopped that a failed commit has created. */
-function started({ strays }: Follow, declared: Declaration): Declaration {
+/**
+ * Defaults `power` to `running` for a guest that a failed commit created and then stopped. A file without `power` would
+ * otherwise leave it stopped.
+ */
+function withDefaultPower({ strays }: Follow, declared: Declaration): Declaration {
   const wasStopped = strays.some((one) => one.isStopped && referenceText(one) === referenceText(declared));
   if (!wasStopped || (declared.kind !== 'vm' && declared.kind !== 'vmset')) return declared;
   return { ...declared, power: declared.power ?? 'running' };
 }
 
 /**
- * The guests to compare a commit with. One that was rolled back has the build that it has left, so a commit with that
- * same system declares that very build.
+ * Returns the declarations of the existing VMs and sets, to compare a commit with. A rolled-back guest is listed with
+ * the build that it was rolled back from, so that a commit with the same system declares exactly that build.
  */
 export function guestsBefore(state: ClusterState, follow: Follow): Declaration[] {
   return declarables(state).flatMap((one) => {
@@ -116,12 +123,15 @@ export function guestsBefore(state: ClusterState, follow: Follow): Declaration[]
   });
 }
 
-/** The declaration with the guest's present build, if it has the one that the guest has left by a rollback. */
+/**
+ * Preserves a rollback. If `declared` still has the build that the guest was rolled back from, returns the declaration
+ * with the guest's current build instead. Otherwise returns undefined.
+ */
 function keepingRollback(state: ClusterState, follow: Follow, declared: Declaration): Declaration | undefined {
   const guest = inForce(state, UNATTENDED_SINCE) ? findDeclarable(state, declared) : undefined;
   const left = guest !== undefined && 'uid' in guest ? heldFrom(follow, guest) : undefined;
   if (left === undefined || !isGuestObject(guest)) return undefined;
-  // Any setting may be the cure for a failure, such as a longer time to get ready.
+  // After a failure, any changed setting counts, because it may be the fix, such as a longer ready timeout.
   const isNew = (spec: VmSpec) => (leftBuild(guest)?.hasFailed ? !same(left, spec) : needsBuild(left, spec));
   if (guest.kind === 'vmset' && declared.kind === 'vmset')
     return isNew(declared.template) ? undefined : { ...declared, template: specOf(guest) };
@@ -130,6 +140,7 @@ function keepingRollback(state: ClusterState, follow: Follow, declared: Declarat
   return { ...declared, spec: withKeptFields(guest.spec, declared.spec) };
 }
 
+/** Converts a planned object to an item of a follow's step. Returns undefined if there is nothing to apply. */
 function itemOf(
   state: ClusterState,
   collection: string,
@@ -148,8 +159,11 @@ function itemOf(
   return hasDrifted ? { kind, name, action: 'take', fields, text } : undefined;
 }
 
-/** The steps that declare, in the order of the plan, which has each guest after the guests that it names. */
-function* declaring(
+/**
+ * Plans the steps that create, change or take over the objects of one collection. They keep the plan's order, which has
+ * each guest after the guests that it refers to.
+ */
+function* planDeclareSteps(
   state: ClusterState,
   follow: Follow,
   { name: collection, objects }: CommitContent['collections'][number],
@@ -159,7 +173,7 @@ function* declaring(
   const kept = objects.map((one) => keepingRollback(state, follow, one));
   found.held.push(...kept.flatMap((one) => (one === undefined ? [] : { kind: one.kind, name: one.name })));
   const request = {
-    objects: objects.map((one, at) => started(follow, kept[at] ?? one)),
+    objects: objects.map((one, at) => withDefaultPower(follow, kept[at] ?? one)),
     prune: false,
     take: follow.settings.take === true,
   };
@@ -168,8 +182,8 @@ function* declaring(
   const known = refusal && findDeclarable(state, refusal);
   // The project `default` exists before anybody has made it.
   if (known !== undefined && known.modifiedIndex > 0 && known.collection?.name !== collection && !request.take) {
-    const wayOut = `take it over with \`n3xctl follow set ${follow.name} --take\``;
-    throw refused(`${referenceText(known)} is not in collection ${collection}: ${wayOut}`);
+    const remedy = `take it over with \`n3xctl follow set ${follow.name} --take\``;
+    throw refused(`${referenceText(known)} is not in collection ${collection}: ${remedy}`);
   }
   if (refusal !== undefined) throw refused(`${referenceText(refusal)}: ${refusal.notes[0]}`, refusal.errorCode);
   const declared = new Map(request.objects.map((one) => [referenceText(one), one]));
@@ -184,9 +198,9 @@ function* declaring(
     if (isRebuilt || item.action === 'create') found.builds.push(...buildsOf(after, planned));
     found.notes.push(...notesOf(state, planned, isRebuilt));
     const last = steps.at(-1);
-    const isAlone = interrupts || deletes || rankOf(follow, item) > 0;
+    const isAlone = interrupts || deletes || failureRank(follow, item) > 0;
     const joins =
-      last !== undefined && !isAlone && !(last.interrupts || last.deletes || rankOf(follow, last.items[0]) > 0);
+      last !== undefined && !isAlone && !(last.interrupts || last.deletes || failureRank(follow, last.items[0]) > 0);
     if (joins) last.items.push(item);
     else steps.push({ collection, items: [item], interrupts, deletes });
     yield;
@@ -194,8 +208,11 @@ function* declaring(
   return steps;
 }
 
-/** The steps that delete. Other objects wait until the guests that use them are gone. What `--prune` keeps stays. */
-function* deleting(
+/**
+ * Plans the steps that delete the members of a collection which the commit no longer declares. Guests are deleted
+ * before the other objects, which they may use. Whatever `--prune` would keep stays.
+ */
+function* planDeleteSteps(
   state: ClusterState,
   { name: collection, objects }: CommitContent['collections'][number],
   named: ReadonlySet<string>,
@@ -213,7 +230,7 @@ function* deleting(
   );
   const deleted = new Set(view.objects.filter(({ action }) => action === 'delete').map(referenceText));
   const removed = view.objects.filter((one) => isAmong(remove, one));
-  // Other objects are free once the guests are gone.
+  // Skip the notes of other objects that cannot be deleted yet, because deleting the guests may free them.
   const isSure = (one: Planned) => one.action === 'delete' || isGuest(one) || !remove.some(isGuest);
   found.notes.push(...removed.filter(isSure).flatMap((one) => notesOf(state, one, false)));
   const guests = remove.filter((one) => isGuest(one) && deleted.has(referenceText(one)));
@@ -228,7 +245,9 @@ function* deleting(
     }));
 }
 
-/** Returns the characters that are left. */
+/**
+ * Throws if the plan exceeds a follow's size limits. Otherwise returns the number of characters left under the limit.
+ */
 function refuseLarge(state: ClusterState, { collections, steps }: CommitPlan): number {
   const items = steps.flatMap((step) => step.items);
   const declared = collections.reduce((sum, { objects }) => sum + objects.length, 0);
@@ -244,23 +263,32 @@ function refuseLarge(state: ClusterState, { collections, steps }: CommitPlan): n
   throw refused(`it changes ${kib(length)} of declarations, and the limit is ${kib(limit)}: push the change in parts`);
 }
 
-/** The first builds that fit into `room` characters. The other guests are built at their turn. */
-function fitting(builds: Findings['builds'], room: number): Findings['builds'] {
+/**
+ * Returns the first builds that fit into the given number of characters. The other guests are built when their step
+ * runs.
+ */
+function buildsWithin(builds: Findings['builds'], maxLength: number): Findings['builds'] {
   let length = 0;
   return builds.slice(0, FOLLOWED_OBJECTS_MAX).filter((one) => {
     length += JSON.stringify(one).length;
-    return length <= room;
+    return length <= maxLength;
   });
 }
 
-/** 0 unless a guest has failed before, and highest for the latest failure. Others may name a new guest, so it keeps its place. */
-function rankOf({ failed = [] }: Follow, item: FollowItem | undefined): number {
+/**
+ * Returns an item's sort rank: 0 unless its guest has failed before, and highest for the latest failure. A new guest
+ * always has rank 0, because later steps may refer to it.
+ */
+function failureRank({ failed = [] }: Follow, item: FollowItem | undefined): number {
   return item === undefined || item.action === 'create' ? 0 : failed.findIndex((one) => isAmong([one], item)) + 1;
 }
 
-/** A guest that fails each commit must not keep the others from their updates each time, even those that have failed too. */
+/**
+ * Moves the steps of guests that failed before to the end, the latest failure last. A guest that fails on every commit
+ * then cannot block the others each time, even those that have failed too.
+ */
 function failedLast(follow: Follow, steps: readonly FollowStep[]): FollowStep[] {
-  return steps.toSorted((a, b) => rankOf(follow, a.items[0]) - rankOf(follow, b.items[0]));
+  return steps.toSorted((a, b) => failureRank(follow, a.items[0]) - failureRank(follow, b.items[0]));
 }
 
 /** Plans a commit. Throws `N3X_REFUSED` with the cause in `details.errorCode`. It never changes `state`. */
@@ -281,16 +309,17 @@ export function* planCommit(
   refuseLarge(state, { hosts, collections, steps: [] });
   const found: Findings = { builds: [], notes: [], held: [] };
   const declared: FollowStep[] = [];
-  for (const one of content.collections) declared.push(...(yield* declaring(state, follow, one, context, found)));
+  for (const one of content.collections)
+    declared.push(...(yield* planDeclareSteps(state, follow, one, context, found)));
   const steps = failedLast(follow, declared);
   const named = new Set(collections.flatMap(({ objects }) => objects.map(referenceText)));
   const dropped = follow.collections.filter((name) => !names.includes(name)).map((name) => ({ name, objects: [] }));
   for (const one of [...content.collections, ...dropped])
-    steps.push(...(yield* deleting(state, one, named, context, found)));
+    steps.push(...(yield* planDeleteSteps(state, one, named, context, found)));
   const plan = { hosts, collections, steps };
-  const room = refuseLarge(state, plan);
+  const spareLength = refuseLarge(state, plan);
   if (!inForce(state, UNATTENDED_SINCE)) return plan;
-  const builds = fitting(found.builds, room);
+  const builds = buildsWithin(found.builds, spareLength);
   const objects = content.collections.flatMap((one) => one.objects);
   const notes = keptNotes([...renameNotes(state, follow, steps, objects), ...found.notes]);
   const { held } = found;

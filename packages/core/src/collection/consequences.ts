@@ -1,4 +1,4 @@
-/** What the steps of a plan mean for guests and their data. */
+/** Adds the consequences of a plan to its objects: notes on guests and their data, restarts, and likely placements. */
 import type { Planned } from '../api/collection-routes.ts';
 import type { Steps } from '../base/steps.ts';
 import { type Declarable, findDeclarable } from '../machine/collection/members.ts';
@@ -16,8 +16,8 @@ import { notesOn } from '../notes/notes.ts';
 import { effectNotes, specOf } from '../notes/vm-change.ts';
 import { placeTogether } from '../scheduler/set-placement.ts';
 
-/** The consequences of pruning. */
-export function ofDeletion(object: Declarable): Note[] {
+/** Returns the notes on what pruning this object does. */
+export function deletionNotes(object: Declarable): Note[] {
   if (object.kind === 'backuptarget' || object.kind === 'backupschedule')
     return [{ code: 'DataKept', message: 'its backups are kept' }];
   if (object.kind === 'project') return [{ code: 'RolesLost', message: 'users and keys lose their roles in it' }];
@@ -33,7 +33,10 @@ export function addNotes(planned: Planned, notes: readonly Note[]): void {
   }
 }
 
-/** A guest that gets its new disks while it runs has a new build too, but only for its next start. */
+/**
+ * Returns the notes on how a change affects a guest. Hot-plugging disks restarts nothing: the guest has a new build
+ * too, but only for its next start.
+ */
 function effectsOn(state: ClusterState, before: Vm | VmSet, after: Vm | VmSet): Note[] {
   const revision = after.kind === 'vm' && after.power === 'running' ? after.revision : undefined;
   if (revision?.live === undefined || revision.index !== state.index) return effectNotes(before, after);
@@ -50,7 +53,10 @@ export function addConsequences(state: ClusterState, planned: Planned, before: D
   addNotes(planned, [...effects, ...added, ...notesOn(state, before, after)]);
 }
 
-/** The members of a set that need a host. Notes why the others cannot be created. */
+/**
+ * Returns the members of a set that will need a host, and records in `planned.placements` why others cannot be created.
+ * `earlier` is the number of VMs that the plan places before them.
+ */
 function comingMembers(state: ClusterState, set: VmSet, planned: Planned, earlier: number): Vm[] {
   const { cluster } = state;
   const template = specOf(set);

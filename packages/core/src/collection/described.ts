@@ -1,6 +1,7 @@
 /**
- * Objects as they exist. The spec of a VM has its volumes as they were created, because a change there would restart the
- * VM. A file has them as they are now, so that it also works in another cluster.
+ * Converts between stored objects and their declarations in files. A VM's stored spec lists its volumes as they were
+ * created, because changing them there would restart the VM. A file lists them as they are now, so that it also works
+ * in another cluster.
  */
 
 import type { Declaration } from '../api/collection-routes.ts';
@@ -32,7 +33,8 @@ type DeclaredVm = Extract<Declaration, { kind: 'vm' }>;
 
 const UNSET = { replicateSeconds: null, replicas: null, snapshotSeconds: null, retention: null };
 
-function asItIs(vm: Vm, volume: Volume): Volume {
+/** Returns a spec's volume entry with the volume's current size, file system and pool, and without `from`. */
+function withCurrentValues(vm: Vm, volume: Volume): Volume {
   const real = vmVolumes(vm).find(({ name }) => name === volume.name);
   if (real === undefined || real.fsType === 'share') return volume;
   const { from: _from, ...rest } = volume;
@@ -53,30 +55,36 @@ export function settingsOf(vm: Vm): Pick<DeclaredVm, 'protected' | 'volumes'> {
 export function described(object: Declarable): Declaration {
   if (object.kind !== 'vm') return declarationOf(object);
   const { kind, name, power } = object;
-  return { kind, name, power, spec: mapVolumes(wantedSpec(object), (volume) => asItIs(object, volume)) };
+  return { kind, name, power, spec: mapVolumes(wantedSpec(object), (volume) => withCurrentValues(object, volume)) };
 }
 
-/** Everything that a file can say about an object. */
+/** Returns the complete declaration of an object, including {@link settingsOf}. */
 export function describedWhole(object: Declarable): Declaration {
   return { ...described(object), ...(object.kind === 'vm' && settingsOf(object)) };
 }
 
-/** A first volume changes the default of `failover`, but a process keeps the rule that it was started under. */
+/**
+ * Keeps `failover: restart` for a fenced VM that may be running when a file gives it its first volume. That volume
+ * changes the default of `failover`, but a process keeps the rule that it was started under.
+ */
 function withRunningFailover(state: ClusterState, vm: Vm, declared: VmSpec): VmSpec {
   const isOffByVolumes = !isFenced(declared) && isFenced(withVolumeSpecs(declared, []));
-  // A file that ends a failover which could really happen must not be taken as unchanged.
+  // With replicas or mirrors a failover could really happen, so a file that turns it off must count as a change.
   const hasCopies = vm.spec.maxLossSeconds !== undefined || vmVolumes(vm).some(({ mirror }) => mirror !== undefined);
   if (!isOffByVolumes || !isFenced(vm.spec) || hasCopies || !inForce(state, 8)) return declared;
   const mayRun = vm.assignment !== null && notStoppedRefusal(state, vm, '') !== undefined;
   return mayRun ? { ...declared, failover: 'restart' } : declared;
 }
 
-/** The spec to store for a declared one. A volume keeps its entry if the file describes it as it is, or lets it grow. */
+/**
+ * Converts a declared spec to the spec to store. A volume keeps its stored entry if the file matches its current
+ * values, or only grows it.
+ */
 export function specToStore(state: ClusterState, vm: Vm, declared: VmSpec): VmSpec {
   return mapVolumes(withRunningFailover(state, vm, declared), (volume) => {
     const stored = volumeSpecs(vm.spec).find(({ name }) => name === volume.name);
     if (stored === undefined) return volume;
-    const now = asItIs(vm, stored);
+    const now = withCurrentValues(vm, stored);
     const { pool: asked, from = stored.from, ...rest } = volume;
     const pool = (asked ?? DEFAULT_POOL) === (now.pool ?? DEFAULT_POOL) ? stored.pool : asked;
     const fits = volume.sizeMib === now.sizeMib || (volume.sizeMib > now.sizeMib && inForce(state, 6));
@@ -105,14 +113,17 @@ export function volumeChanges(state: ClusterState, declared: DeclaredVm): Volume
     const wanted = settings.get(name);
     const differs = wanted !== undefined && !same(wanted, real?.protection ?? {});
     if (!grows && !differs) return [];
-    // Only a later command format has this setting.
+    // Reset `backup` only if it is set, because older command formats lack this setting.
     const unset = { ...UNSET, ...(real?.protection?.backup !== undefined && { backup: null }) };
     return { name, ...(grows && { sizeMib }), ...(differs && { settings: { ...unset, ...wanted } }) };
   });
 }
 
-/** What another cluster would lack after it has applied an export. `sees` tells what the export covers. */
-export function undescribed(
+/**
+ * Returns notes on what an export omits, or what would differ in another cluster that applies it. `sees` says which
+ * objects the export covers.
+ */
+export function exportGaps(
   state: ClusterState,
   sees: (kind: 'cluster' | 'vm' | 'volume', name: string) => boolean,
 ): string[] {

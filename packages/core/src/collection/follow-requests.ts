@@ -10,7 +10,9 @@ import type { Changing, Follow, FollowItem, FollowStep } from '../model/follow/f
 import { type Vm, type VmSpec, withVolumeSpecs } from '../model/vm/vm.ts';
 import { described } from './described.ts';
 
-/** The body that plans the rollout of a commit. Hosts that have left since its plan are left out. */
+/**
+ * Builds the request that plans the rollout of a commit. It omits hosts that have left since the commit was planned.
+ */
 export function rolloutRequest(state: ClusterState, { settings, retries, change }: Changing) {
   const { select: _, ...options } = settings.rollout;
   const hosts = change.hosts.filter(
@@ -26,7 +28,10 @@ function declarationIn(item: FollowItem): Declaration {
   throw new N3xError(ERROR_CODES.version, `this n3xd cannot read the declaration of ${referenceText(item)}`);
 }
 
-/** A volume that the commit has added stays with its VM. It loses its mount point, so that the guest sees its earlier files. */
+/**
+ * Returns the earlier spec with the VM's current list of volumes. A volume that the commit added stays attached but
+ * loses its mount point, so that the guest sees its earlier files.
+ */
 function withPresentVolumes(vm: Vm, earlier: VmSpec): VmSpec {
   const volumes = volumeSpecs(vm.spec).map(
     ({ mountPoint: _, ...now }) => volumeSpecs(earlier).find(({ name }) => name === now.name) ?? now,
@@ -34,7 +39,10 @@ function withPresentVolumes(vm: Vm, earlier: VmSpec): VmSpec {
   return withVolumeSpecs(earlier, volumes);
 }
 
-/** The way back deletes nothing, so volumes and sets keep the size that they have grown to. */
+/**
+ * Adjusts an earlier declaration for a rollback. A rollback deletes nothing, so volumes and sets keep the size that
+ * they have grown to.
+ */
 function atPresentSize(state: ClusterState, declared: Declaration): Declaration {
   if (declared.kind === 'vmset')
     return {
@@ -47,27 +55,27 @@ function atPresentSize(state: ClusterState, declared: Declaration): Declaration 
   return present.kind === 'vm' ? { ...declared, spec: present.spec } : declared;
 }
 
-function isThere(state: ClusterState, declared: Declaration): boolean {
+function stillExists(state: ClusterState, declared: Declaration): boolean {
   const object = findDeclarable(state, declared);
   return object !== undefined && !isDeleting(object);
 }
 
-/** The body that applies steps of one collection. Throws {@link N3xError}. */
+/** Builds the request that applies steps of one collection, or that rolls them back. Throws {@link N3xError}. */
 export function applyRequest(
   state: ClusterState,
   { settings }: Follow,
   steps: readonly FollowStep[],
-  isBack = false,
+  isRollback = false,
 ): PlanRequest {
   const { removed = [], declared = [] } = Object.groupBy(
     steps.flatMap(({ items }) => items),
     ({ action }) => (action === 'delete' ? 'removed' : 'declared'),
   );
   const objects = declared.map(declarationIn);
-  // An object that somebody has deleted since must not come back on the way back.
-  const back = () => objects.filter((one) => isThere(state, one)).map((one) => atPresentSize(state, one));
+  // A rollback must not recreate an object that somebody has deleted in the meantime.
+  const back = () => objects.filter((one) => stillExists(state, one)).map((one) => atPresentSize(state, one));
   return {
-    objects: isBack ? back() : objects,
+    objects: isRollback ? back() : objects,
     prune: false,
     take: settings.take === true,
     remove: removed.map(({ kind, name }) => ({ kind, name })),

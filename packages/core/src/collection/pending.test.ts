@@ -5,7 +5,7 @@ import { complete } from '../base/steps.ts';
 import { effectsOf } from '../machine/collection/effects.ts';
 import { commandSchema } from '../machine/command.ts';
 import { RunningCluster } from '../machine/pending/test-cluster.ts';
-import { described, undescribed } from './described.ts';
+import { described, exportGaps } from './described.ts';
 import { planCollection } from './plan.ts';
 
 const CONTEXT = { uid: () => 'new', sees: () => true, refusal: () => undefined };
@@ -47,7 +47,7 @@ t.test(
     t.same(apply(file[0]), { ...CALM, action: 'none', noteCodes: ['ChangesPending'], paths: [] }, 'also as an export');
     t.match(described(lab.db), { spec: { memoryMib: 1024 } });
     t.same(
-      undescribed(lab.state, (kind) => kind === 'vm'),
+      exportGaps(lab.state, (kind) => kind === 'vm'),
       ['it includes the pending changes of db'],
     );
     t.equal(lab.db.revision, undefined);

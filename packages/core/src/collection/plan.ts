@@ -30,18 +30,21 @@ import { type Note, type NoteCode, noteLists } from '../model/note.ts';
 import { bootProblem } from '../model/vm/boot-rules.ts';
 import { pendingNotes } from '../notes/pending.ts';
 import { formerPoolNotes } from '../notes/pool-move.ts';
-import { addConsequences, addPlacements, ofDeletion } from './consequences.ts';
+import { addConsequences, addPlacements, deletionNotes } from './consequences.ts';
 import { describedWhole, volumeChanges } from './described.ts';
 import { declaredOrder } from './start-order.ts';
 import { pruneSteps, stepsTowards } from './steps.ts';
 
-/** What the planner needs from its shell. */
+/** What the planner needs from its caller. */
 export interface PlanContext {
   /** A uid for a new VM or set. */
   uid(): string;
   /** The plan leaves out the members that the user cannot see. */
   sees(object: Reference): boolean;
-  /** A further reason to refuse a declaration. `N3X_INVALID` says that no other object can remove it. */
+  /**
+   * Returns an additional reason to refuse a declaration. `N3X_INVALID` means that no change to another object can
+   * resolve it.
+   */
   refusal(declared: Declaration): ErrorBody | undefined;
 }
 
@@ -101,8 +104,8 @@ function byKindAndName(a: Reference, b: Reference): number {
   return DECLARED_KINDS.indexOf(a.kind) - DECLARED_KINDS.indexOf(b.kind) || (a.name < b.name ? -1 : 1);
 }
 
-/** The fields that stay as they are if a file leaves them out. */
-function staying(old: Declaration): object {
+/** Returns the fields that keep their old values if a file omits them. */
+function retainedFields(old: Declaration): object {
   if (old.kind === 'vm') return { power: old.power, protected: old.protected, volumes: old.volumes };
   return old.kind === 'vmset' ? { power: old.power } : {};
 }
@@ -136,7 +139,9 @@ class Trial {
     this.state = state;
   }
 
-  /** Applies an item, or returns why not. With `ifChanged`, any change is refused for that reason. */
+  /**
+   * Applies an item to the copy, or returns the error. If `ifChanged` is set, any change is refused with that message.
+   */
   #try({ kind, name }: Reference, work: Work, owns: boolean, ifChanged?: string): ErrorBody | undefined {
     const tx = new Transaction(this.state, this.state.index, 0);
     tx.newVolumes = this.#newVolumes;
@@ -150,6 +155,7 @@ class Trial {
     return undefined;
   }
 
+  /** Tries to create, change or take over one declared object, and returns the outcome. */
   declare(declared: Declaration, take: boolean): Outcome {
     const before = findDeclarable(this.state, declared);
     const isMember = before?.collection?.name === this.#collection;
@@ -159,7 +165,8 @@ class Trial {
     const refuse = (why: ErrorBody | string, work?: Work, code: NoteCode = 'Refused'): Outcome => {
       const error = typeof why === 'string' ? { code: ERROR_CODES.refused, message: why } : why;
       const old = before && describedWhole(before);
-      const fields = old === undefined ? [] : differences(old, { ...staying(old), ...withoutCredentials(declared) });
+      const fields =
+        old === undefined ? [] : differences(old, { ...retainedFields(old), ...withoutCredentials(declared) });
       return outcome(
         declared,
         'refuse',
@@ -174,14 +181,14 @@ class Trial {
     const steps = stepsTowards(this.state, declared, this.#context.uid);
     if (typeof steps === 'string') return refuse(steps);
     const work = workOf(this.state, declared, steps);
-    const notMine =
+    const foreignRefusal =
       isForeign && !take ? `it ${ownerText(before)}: add --take to manage it with these files` : undefined;
-    const refusal = this.#try(declared, work, notMine === undefined, notMine);
+    const refusal = this.#try(declared, work, foreignRefusal === undefined, foreignRefusal);
     const after = findDeclarable(this.state, declared);
     if (refusal?.code === ERROR_CODES.invalid && neverBoots(declared)) return refuse(refusal, work, 'InvalidSettings');
     if (refusal !== undefined || after === undefined) return refuse(refusal ?? 'it cannot be created', work);
-    if (notMine !== undefined)
-      return outcome(declared, 'none', { notes: [{ code: 'NotInCollection', message: notMine }] });
+    if (foreignRefusal !== undefined)
+      return outcome(declared, 'none', { notes: [{ code: 'NotInCollection', message: foreignRefusal }] });
     if (before === undefined) return outcome(declared, 'create', {}, work, true);
     const taken: Note[] = isForeign
       ? [{ code: 'TakenOver', message: `it ${ownerText(before)}, and is taken over` }]
@@ -195,23 +202,28 @@ class Trial {
     return { ...outcome(declared, 'change', { fields, drift, notes: taken }, work, true), before };
   }
 
-  /** An object that cannot go yet does not stop the plan. For example, a network must wait until its VMs are gone. */
+  /**
+   * Tries to delete an object. One that cannot be deleted yet is kept, and does not fail the plan. For example, a
+   * network must wait until its VMs are gone.
+   */
   prune(object: Declarable): Outcome {
     const steps = pruneSteps(this.state, object);
     if (typeof steps === 'string') return notPruned(object, steps);
     const refusal = this.#try(object, { steps }, false);
     if (refusal !== undefined) return notPruned(object, `it cannot be deleted yet: ${refusal.message}`);
-    return outcome(object, 'delete', { notes: ofDeletion(object) }, { steps });
+    return outcome(object, 'delete', { notes: deletionNotes(object) }, { steps });
   }
 }
 
-/** Equal for all retries of a request, in any order of its objects. */
+/** Hashes a request. The hash is equal for all its retries, whatever the order of its objects. */
 export function requestDigest(collection: string, { objects, prune, take, remove }: PlanRequest): number {
   const removed = remove && { remove: remove.toSorted(byKindAndName) };
   return recordHash(collection, { objects: objects.toSorted(byKindAndName), prune, take, ...removed });
 }
 
-/** Plans the way to the declared objects. It reads `state` immediately, and never changes it. */
+/**
+ * Plans the changes that turn the state into the declared objects. It reads `state` immediately, and never changes it.
+ */
 export function planCollection(
   state: ClusterState,
   name: string,
@@ -251,7 +263,8 @@ function* planOn(
   const pruned = unnamed.filter((one) => request.prune || removed.has(referenceText(one))).slice(0, DECLARED_MAX);
   const gone = new Set(pruned);
   const left = unnamed.filter((one) => !gone.has(one));
-  // Deletions come first, because they free names, addresses and quotas. What the files still use must stay.
+  // Delete VMs and sets first, because that frees names, addresses and quotas. Other objects are deleted after the
+  // declarations, so that those which the files still use stay.
   const outcomes = yield* mapInSteps(
     pruned.filter((one) => 'uid' in one),
     (one) => trial.prune(one),
@@ -269,11 +282,12 @@ function* planOn(
       (one) => trial.prune(one),
     )),
   );
-  // Other objects may have made room: a quota can fall only after its VMs have shrunk.
+  // Retry the refused objects, because other changes may have unblocked them: a quota can be lowered only after its VMs
+  // have shrunk.
   outcomes.push(...(yield* mapInSteps(later, (one) => trial.declare(one, request.take))));
-  const wayOut = request.prune ? 'apply again to delete it' : '--prune deletes it';
+  const remedy = request.prune ? 'apply again to delete it' : '--prune deletes it';
   const kept = left.map((one) =>
-    notPruned(one, `no file names it: ${'protected' in one ? 'it is protected, so --prune keeps it' : wayOut}`),
+    notPruned(one, `no file names it: ${'protected' in one ? 'it is protected, so --prune keeps it' : remedy}`),
   );
   const objects = [...outcomes, ...kept].map(({ planned }) => planned).sort(byKindAndName);
   yield* mapInSteps(outcomes, ({ planned, before }) => addConsequences(trial.state, planned, before));

@@ -1,4 +1,4 @@
-/** The steps that give an existing VM another spec. They create its new volumes, and never take one away. */
+/** Plans the steps that change the spec of an existing VM. They create its new volumes, and never remove a volume. */
 
 import type { Step } from '../machine/collection/commands.ts';
 import { inForce } from '../machine/in-force.ts';
@@ -14,7 +14,10 @@ import { plugProblem } from '../model/volume/hot-plug.ts';
 
 const namesOf = (volumes: readonly Volume[]) => volumes.map(({ name }) => name);
 
-/** The order of volumes is the order of the guest's disks. The state machine refuses another one without naming that. */
+/**
+ * Refuses a reordering of volumes, because their order is the order of the guest's disks. The state machine refuses it
+ * too, but without naming the cause.
+ */
 function orderRefusal(present: readonly Volume[], wanted: readonly Volume[]): string | undefined {
   const old = namesOf(present);
   const next = namesOf(wanted);
@@ -22,7 +25,10 @@ function orderRefusal(present: readonly Volume[], wanted: readonly Volume[]): st
   return `the order of volumes cannot change: list them as ${old.join(', ')}`;
 }
 
-/** Somebody has detached a volume, and a file names it still or again. An empty one would look like lost data. */
+/**
+ * Refuses a new volume that has the name of a volume detached from this VM. It would start empty, which would look like
+ * data loss.
+ */
 function emptyTwinRefusal(state: ClusterState, vm: Vm, added: readonly Volume[]): string | undefined {
   for (const { formerVm, name, uid, deleting } of state.table('volume').all()) {
     const twin = added.find((one) => one.name === name);
@@ -34,7 +40,10 @@ function emptyTwinRefusal(state: ClusterState, vm: Vm, added: readonly Volume[])
   return undefined;
 }
 
-/** The steps from the spec of `vm` to `spec`, or the reason why there are none. With `waits`, none of them restarts it. */
+/**
+ * Returns the steps from the spec of `vm` to `spec`, or the reason why the change is refused. With `waits`, changes
+ * that need a restart wait for the next start.
+ */
 export function specSteps(state: ClusterState, vm: Vm, spec: VmSpec, waits = false): Step[] | string {
   const { name } = vm;
   const when = waits ? ({ when: 'nextStart' } as const) : {};
@@ -43,15 +52,17 @@ export function specSteps(state: ClusterState, vm: Vm, spec: VmSpec, waits = fal
   const wanted = volumeSpecs(spec);
   const added = wanted.filter((one) => !namesOf(present).includes(one.name));
   const { source } = spec;
-  // The refusal of an update names the verb that does it by hand.
+  // Where these steps cannot create the new volumes, use a plain update. Its refusal names the command that adds a
+  // volume by hand.
   const isPossible = inForce(state, 8) && source.kind === 'inline' && vm.spec.source.kind === 'inline';
   if (!isPossible || added.length === 0 || added.some(({ from }) => from !== undefined))
     return orderRefusal(present, wanted) ?? (same(wantedSpec(vm), spec) ? [] : [update(spec)]);
   const staying = wanted.filter((one) => !added.includes(one));
-  // A renamed volume is one that goes, and that refusal says more.
+  // A volume is also removed, as in a rename. Send only the removal, because its refusal is more helpful.
   if (staying.length < present.length) return [update(withVolumeSpecs(spec, staying))];
 
-  // A running guest takes a new disk without a restart. The update then mounts it, as a build that must prove itself.
+  // Create the new volumes without mount points, so that a running guest gets the disks without a restart. The update
+  // then mounts them, in a new build that must become ready.
   const fresh = added.map(({ mountPoint: _mountPoint, from: _from, ...volume }) => volume);
   const listed = fresh.reduce<readonly Volume[]>(
     (all, volume) => all.toSpliced(positionOfNew(withVolumeSpecs(vm.spec, all), volume), 0, volume),

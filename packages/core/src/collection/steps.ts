@@ -1,4 +1,7 @@
-/** The commands that bring one object to its declaration, or delete it. A string is the reason why none can. */
+/**
+ * Plans the commands that bring one object in line with its declaration, or delete it. A function that returns a string
+ * gives the reason for a refusal.
+ */
 
 import type { Declaration } from '../api/collection-routes.ts';
 import type { Step } from '../machine/collection/commands.ts';
@@ -15,12 +18,12 @@ import { isFirstKind } from '../model/collection/collection.ts';
 import { shownSource } from '../model/image/image.ts';
 import { FAMILIES } from '../model/network/ip.ts';
 import {
-  completed,
   mtuOf,
   type NetworkChanges,
   type NetworkLink,
   type NetworkSpec,
   vxlanOf,
+  withNetworkDefaults,
 } from '../model/network/network.ts';
 import { VXLAN_MAX } from '../model/network/network-limits.ts';
 import { wantedAddresses } from '../model/network/vm-address.ts';
@@ -33,7 +36,10 @@ import { specSteps } from './spec-steps.ts';
 
 type Declared<Kind> = Extract<Declaration, { kind: Kind }>;
 
-/** `auto` means the index of the log entry, which all networks of a plan share. So these count down from the top. */
+/**
+ * Resolves `vxlan: auto` to the highest unused id. Normally `auto` means the index of the log entry, but all networks
+ * of a plan share that index.
+ */
 function withVxlan(state: ClusterState, spec: NetworkSpec): NetworkSpec {
   if (spec.link?.vxlan !== 'auto') return spec;
   const used = new Set([...state.table('network').all()].map(vxlanOf));
@@ -53,7 +59,10 @@ function fixedParts(spec: NetworkSpec, auto: number | undefined): unknown {
   ];
 }
 
-/** The other parts. An empty list of addresses is the same as none, but an empty list of rules is not. */
+/**
+ * The parts of a network that can change, normalised for comparison. An empty list of addresses equals an absent one,
+ * but an empty list of rules does not.
+ */
 function changeableParts({ ipv4, ipv6, dns = [], link, ...rest }: NetworkSpec): unknown {
   return [rest, dns, link?.bridge && link, [ipv4, ipv6].map((subnet) => ({ exclude: [], ...subnet }))];
 }
@@ -65,7 +74,7 @@ function vlanChanges({ vlan, trunk, untagged }: NetworkLink): NetworkChanges {
 function networkSteps(state: ClusterState, { name, spec: given }: Declared<'network'>): Step[] | string {
   const network = state.table('network').get(name);
   if (network === undefined) return [{ type: 'networkCreate', name, spec: withVxlan(state, given) }];
-  const spec = completed(given);
+  const spec = withNetworkDefaults(given);
   const auto = vxlanOf(network);
   if (!same(fixedParts(network.spec, auto), fixedParts(spec, auto))) {
     return 'the subnets and the link of a network cannot change: declare a network with another name, and put its VMs on that one, which keeps their disks';
@@ -91,16 +100,16 @@ function networkSteps(state: ClusterState, { name, spec: given }: Declared<'netw
   }));
 }
 
-/** The approvals that only `these` has; undefined when there are none. */
-function beyond(these: Approved | undefined, those: Approved | undefined): Approved | undefined {
+/** Returns the approvals that are in `these` but not in `those`; undefined when there are none. */
+function subtractApprovals(these: Approved | undefined, those: Approved | undefined): Approved | undefined {
   return approvedOf((list) => (these?.[list] ?? []).filter((one) => those?.[list]?.includes(one) !== true));
 }
 
 function projectSteps(state: ClusterState, { name, quotas, strategy, approved }: Declared<'project'>): Step[] {
   const project = findProject(state, name);
-  const approve = beyond(approved, project?.approved);
-  const withdraw = beyond(project?.approved, approved);
-  // Earlier formats lack the quota of snapshots, so a plan names it only if it is in use.
+  const approve = subtractApprovals(approved, project?.approved);
+  const withdraw = subtractApprovals(project?.approved, approved);
+  // Earlier command formats lack the snapshot quota, so a plan includes it only if it is in use.
   const named = QUOTA_RESOURCES.filter((one) => one !== 'snapshotMib' || (quotas[one] ?? project?.quotas[one]));
   const everyQuota = named.map((one) => [one, { guaranteed: null, maximum: null, ...quotas[one] }]);
   const set: Step = {
@@ -183,10 +192,11 @@ function imageSteps(state: ClusterState, declared: Declared<'image'>): Step[] | 
   return `apply ${never}: run \`n3xctl image create ${name} ${sourceWords(source)}\`, and leave the image out here`;
 }
 
-/** The steps towards a declaration. They may turn out to change nothing. */
+/** Returns the steps that make an object match its declaration. They may turn out to change nothing. */
 export function stepsTowards(state: ClusterState, declared: Declaration, uid: () => string): Step[] | string {
-  const isNew = !isFirstKind(declared.kind) || (declared.kind === 'vm' && (declared.protected || declared.volumes));
-  if (isNew && !inForce(state, 6)) return 'some hosts are too old for this declaration: upgrade all hosts first';
+  const needsFormat6 =
+    !isFirstKind(declared.kind) || (declared.kind === 'vm' && (declared.protected || declared.volumes));
+  if (needsFormat6 && !inForce(state, 6)) return 'some hosts are too old for this declaration: upgrade all hosts first';
   switch (declared.kind) {
     case 'device':
       return [{ type: 'devicePut', name: declared.name, mappings: declared.mappings, projects: declared.projects }];

@@ -1,13 +1,13 @@
 /**
- * Tracks whether admitted hosts have actually joined. A log entry admits a host. The host is there only once it has
- * stored its membership and accepts the leader's stream. Until then nothing relies on it, and if it never comes, its
+ * Tracks whether admitted hosts have actually joined. A log entry admits a host, but the host has arrived only once it
+ * has stored its membership and accepts the leader's stream. Until then nothing relies on it. If it never arrives, its
  * join is undone.
  */
 import type { ClusterState } from '../machine/state/state.ts';
 import type { NodeId } from '../raft/types.ts';
 import type { Decision } from './decision.ts';
 
-/** Time in ms that an admitted host has to come before its join is undone. */
+/** Time in ms within which an admitted host must connect, or its join is undone. */
 export const JOIN_PATIENCE_MS = 600_000;
 
 /** Tracks open streams to other hosts, and how long the leader has waited for joining hosts. */

@@ -1,4 +1,4 @@
-/** Plans the test restores of schedules. */
+/** Plans the test restores of backup schedules. */
 
 import type { BackupCommand } from '../machine/backup/commands.ts';
 import { planRestore, restoredSpec, testSpec } from '../machine/backup/draft.ts';
@@ -14,11 +14,14 @@ import { copyMib } from '../model/mirror/mirror.ts';
 import { projectOf, qualifiedName } from '../model/vm/vm-name.ts';
 import { declarationsOf } from '../model/volume/vm-data.ts';
 
-function isFounded(state: ClusterState): state is ClusterState & { readonly cluster: Cluster } {
+function hasCluster(state: ClusterState): state is ClusterState & { readonly cluster: Cluster } {
   return state.cluster !== undefined;
 }
 
-/** The next test of a schedule. Undefined when none is due, or when its host will be ready in a moment. */
+/**
+ * Returns the command for a schedule's next test restore. Returns undefined if no test is due, or if the test must wait
+ * briefly, for example until its host is ready.
+ */
 export function planTest(
   state: ClusterState,
   schedule: BackupSchedule,
@@ -26,11 +29,11 @@ export function planTest(
 ): BackupCommand<'backupTestDue'> | undefined {
   const vm = dueTest(state, schedule, wallMs);
   const good = vm && goodIn(vm, schedule.settings.target);
-  if (vm === undefined || good === undefined || !isFounded(state)) return undefined;
+  if (vm === undefined || good === undefined || !hasCluster(state)) return undefined;
   const of = { target: good.target, backup: good.id, vm: vm.name };
   const command = { type: 'backupTestDue', schedule: schedule.name, of } as const;
   const name = qualifiedName(projectOf(vm.name), `backup-test-${good.id.slice(0, 8)}`);
-  // The VM of an earlier test of this backup may be on its way out.
+  // The VM of an earlier test of this backup may still be being deleted.
   if (state.vm(name)?.deleting === true) return undefined;
   const { volumes, excluded } = splitVolumes(vm, (one) => good.excluded?.includes(one.name) === true);
   const saved = { ...vm, excluded, volumes: volumes.map((one) => ({ ...one, sizeMib: copyMib(one) })) };

@@ -1,7 +1,7 @@
 /**
- * The leader's controller of backups. It ends the jobs of lost hosts, deletes needless snapshots, replaces lost ones, has
- * untidy targets pruned, starts the maintenance tasks of schedules, and reports overdue backups.
- * Each host asks for its own scheduled backups.
+ * The leader's controller of backups. It ends the jobs of lost hosts, deletes unneeded snapshots, replaces lost ones,
+ * starts prunes of untidy targets (those that may hold unused data), starts the maintenance tasks of schedules, and
+ * reports overdue backups. Each host requests its own scheduled backups.
  */
 import { type BackoffLimits, backoffDelay } from '../base/backoff.ts';
 import { needlessSnapshots } from '../machine/backup/bases.ts';
@@ -28,13 +28,16 @@ const PRUNE_BACKOFF: BackoffLimits = [10_000, 24 * 3_600_000];
 
 type View = Pick<LeaderView, 'selfId' | 'wallMs' | 'peers'>;
 
-function decide(key: string, command: BackupCommand): Decision {
+function commandDecision(key: string, command: BackupCommand): Decision {
   return { type: 'command', key, command };
 }
 
+/**
+ * Plans a sweep if there is anything to clean up: jobs that must end, unneeded snapshots, or stale unfinished backups.
+ */
 function planSweep(state: ClusterState, nowMs: number, { selfId, wallMs, peers }: View): Decision[] {
   const busy = new Set(activeJobs(state).map(({ hostId }) => hostId));
-  // After a recovery, the hosts that it has left behind are no peers.
+  // Hosts that a cluster recovery has left behind are not peers, and count as silent.
   const silentFor = (ms: number): number[] =>
     [...busy].filter(
       (id) => id !== selfId && (!peers.has(id) || nowMs - (peers.get(id)?.unreachableSinceMs ?? nowMs) > ms),
@@ -44,12 +47,13 @@ function planSweep(state: ClusterState, nowMs: number, { selfId, wallMs, peers }
   const silent = { ...(lost.length > 0 && { lost }), ...(gone.length > 0 && { gone }) };
   const ending = [...abandonedJobs(state, wallMs, silent), ...displacedChecks(state)];
   const isDue = ending.length + needlessSnapshots(state, wallMs).length + staleUnfinished(state, wallMs).length > 0;
-  return isDue ? [decide('backupSweep', { type: 'backupSweep', ...silent })] : [];
+  return isDue ? [commandDecision('backupSweep', { type: 'backupSweep', ...silent })] : [];
 }
 
+/** Plans a new snapshot for each active job that is due for one. */
 function planRenewals(state: ClusterState, wallMs: number): Decision[] {
   const due = activeJobs(state).filter((job) => dueRenewal(state, job, wallMs) !== undefined);
-  return due.map(({ name }) => decide(`backupRenew/${name}`, { type: 'backupRenew', job: name }));
+  return due.map(({ name }) => commandDecision(`backupRenew/${name}`, { type: 'backupRenew', job: name }));
 }
 
 function planOverdue(state: ClusterState, wallMs: number): Decision[] {
@@ -58,20 +62,27 @@ function planOverdue(state: ClusterState, wallMs: number): Decision[] {
     for (const vm of vmsOfProject(state, projectOf(schedule.name))) {
       if (!isNewlyOverdue(state, schedule, vm, wallMs)) continue;
       const command = { type: 'backupOverdue', name: vm.name, schedule: schedule.name } as const;
-      if (decisions.push(decide(`backupOverdue/${vm.name}/${schedule.name}`, command)) >= OVERDUE_MAX) return decisions;
+      if (decisions.push(commandDecision(`backupOverdue/${vm.name}/${schedule.name}`, command)) >= OVERDUE_MAX)
+        return decisions;
     }
   }
   return decisions;
 }
 
-/** The wanted host, or else the last one that has used the target well. Not every host may have its key. */
+/**
+ * Chooses a reachable host to prune a target: the wanted host, or else the last one whose job there succeeded. Not
+ * every host may have the repository key.
+ */
 function prunerOf(state: ClusterState, target: string, wanted: number | undefined): number | undefined {
   const done = [...state.table('backup').all()].filter((job) => job.target === target && job.state === 'done');
   const hostIds = done.sort((a, b) => b.index - a.index).map(({ hostId }) => hostId);
   return [wanted ?? 0, ...hostIds].find((id) => state.host(id)?.reachable === true);
 }
 
-/** A host that has used one of the two targets well, or this one. After failures in `target`, they take turns. */
+/**
+ * Chooses the host for a maintenance job in `target`. The candidates are the hosts with a successful job in `target` or
+ * in the schedule's `first` target, and the leader. After failures in `target`, they take turns.
+ */
 function hostFor(state: ClusterState, first: string, target: string, selfId: number): number {
   const jobs = [...state.table('backup').all()].sort((a, b) => b.index - a.index);
   const done = [target, first].flatMap((name) => jobs.filter((job) => job.target === name && job.state === 'done'));
@@ -87,15 +98,15 @@ function* planMaintenance(state: ClusterState, { selfId, wallMs }: View): Genera
   for (const schedule of state.table('backupschedule').all()) {
     const { name, settings } = schedule;
     const test = planTest(state, schedule, wallMs);
-    if (test !== undefined) yield decide(`backupTestDue/${name}`, test);
+    if (test !== undefined) yield commandDecision(`backupTestDue/${name}`, test);
     const due = dueMaintenance(state, schedule, wallMs);
     if (due === undefined) continue;
     const on = hostFor(state, settings.target, due.target, selfId);
-    yield decide(`backupFollowUp/${name}`, { type: 'backupFollowUp', schedule: name, on });
+    yield commandDecision(`backupFollowUp/${name}`, { type: 'backupFollowUp', schedule: name, on });
   }
 }
 
-/** The controller. It remembers only when it has last looked, and how often it has asked for a prune. */
+/** The controller. It remembers only when it last ran, and how often it has requested each prune. */
 export class BackupControl {
   #passMs = Number.NEGATIVE_INFINITY;
   #overdueMs = Number.NEGATIVE_INFINITY;
@@ -134,7 +145,7 @@ export class BackupControl {
       this.#prunes.set(name, isDue ? { asked: asked + 1, sinceMs: nowMs } : { asked, sinceMs });
       if (!isDue) return [];
       const on = prunerOf(state, name, untidy.hostId) ?? selfId;
-      return [decide(`backupTidy/${name}`, { type: 'backupTidy', name, on })];
+      return [commandDecision(`backupTidy/${name}`, { type: 'backupTidy', name, on })];
     });
   }
 }

@@ -11,14 +11,15 @@ export interface VoterChange {
   readonly to: readonly NodeId[];
 }
 
-/** Whether the `voters` for which `counts` is true are a majority. False without voters. */
+/** Whether `counts` is true for a majority of `voters`. False without voters. */
 export function isMajority(voters: readonly NodeId[], counts: (id: NodeId) => boolean): boolean {
   return voters.filter(counts).length * 2 > voters.length;
 }
 
 /**
- * Whether a change is safe to start. `heard`: the leader can reach the node now. `well`: the node also has what is
- * committed. The new voters must not have to wait until a majority of them has caught up.
+ * Whether a change is safe to start. `heard`: the leader can reach the node now. `well`: the node also has the
+ * committed entries. The latter is required of the new voters, so that commits need not wait for a majority of them to
+ * catch up.
  */
 export function isSafeChange(
   { from, to }: VoterChange,

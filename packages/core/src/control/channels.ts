@@ -1,6 +1,7 @@
 /**
- * The leader's controller of notifications. It puts lasting warnings and their ends into the queues of the channels, and
- * tells one server at a time to send a queue. Both go through the log, so a new leader continues where the last one stopped.
+ * The leader's controller of notifications. It scans for warnings, queues a notice on each channel when a lasting
+ * warning begins or ends, and tells one server at a time to send the queue. Both steps go through the log, so a new
+ * leader continues where the last one stopped.
  */
 import { type BackoffLimits, backoffDelay } from '../base/backoff.ts';
 import { latestAttempt } from '../machine/channel/kind.ts';
@@ -17,10 +18,10 @@ import { LastingWarnings } from './lasting-warnings.ts';
 export const TAKE_OVER_MS = 30_000;
 /** The delays after failed attempts. */
 const RETRIES: BackoffLimits = [5_000, 15 * 60_000];
-/** The shortest and the longest time in ms between the starts of two looks at all warnings. */
-const LOOK_MIN_MS = 500;
-const LOOK_MAX_MS = 5_000;
-/** Maximum number of VMs that one call looks at. A look continues in the next call. */
+/** Minimum and maximum time in ms between the starts of two scans for warnings. */
+const SCAN_MIN_MS = 500;
+const SCAN_MAX_MS = 5_000;
+/** Maximum number of VMs that one call scans. The scan continues in the next call. */
 const VMS_PER_CALL = 500;
 
 type View = Pick<LeaderView, 'selfId' | 'wallMs'>;
@@ -28,7 +29,10 @@ type View = Pick<LeaderView, 'selfId' | 'wallMs'>;
 /** What the leader remembers of one channel. */
 interface Memory {
   readonly warnings: LastingWarnings;
-  /** The last step of its attempts, and the monotonic time of that step. */
+  /**
+   * Identifies the channel's latest delivery attempt and whether it has ended. `stepMs` is the monotonic time at which
+   * that last changed.
+   */
   step: string;
   stepMs: number;
 }
@@ -37,7 +41,7 @@ function stepOf(channel: Channel): string {
   return `${latestAttempt(channel)}/${channel.sending === undefined}`;
 }
 
-/** Time in ms from the last step of a channel to its next attempt. */
+/** Returns the time in ms from the start or end of a channel's latest attempt to its next attempt. */
 function pauseMs({ sending, last, queue, settings }: Channel): number {
   if (sending !== undefined) return TAKE_OVER_MS;
   if (last === undefined || hasTest(queue)) return 0;
@@ -49,7 +53,10 @@ function pauseMs({ sending, last, queue, settings }: Channel): number {
   return last.failure === undefined ? settings.afterSeconds * 1000 : backoffDelay(last.failures, RETRIES);
 }
 
-/** The leader sends. After a failure the servers take turns, because only one of them may lack a file or a route. */
+/**
+ * Chooses the host that sends, normally the leader. After a failure the servers take turns, because the cause may be a
+ * file or a route that only one of them lacks.
+ */
 function senderOf(state: ClusterState, { sending, last, queue }: Channel, selfId: number): number {
   if (sending !== undefined || last?.failure === undefined || hasTest(queue)) return selfId;
   const others = servers(state).filter(({ id, reachable }) => reachable && id !== selfId);
@@ -60,9 +67,9 @@ function senderOf(state: ClusterState, { sending, last, queue }: Channel, selfId
 export class ChannelControl {
   /** By the index that created the channel. */
   readonly #memories = new Map<number, Memory>();
-  /** The look in progress, with the name of its next VM. */
-  #look: { readonly found: Warning[]; from: string } | undefined;
-  #lookMs = Number.NEGATIVE_INFINITY;
+  /** The scan in progress, with the name of its next VM. */
+  #scan: { readonly found: Warning[]; from: string } | undefined;
+  #scanStartMs = Number.NEGATIVE_INFINITY;
 
   /** The next decisions. `nowMs` is monotonic. */
   plan(state: ClusterState, nowMs: number, view: View): Decision[] {
@@ -75,7 +82,7 @@ export class ChannelControl {
       this.clear();
       return [];
     }
-    const found = this.#warnings(state, channels, nowMs, view.wallMs);
+    const found = this.#scanWarnings(state, channels, nowMs, view.wallMs);
     return channels.flatMap((channel): Decision[] => {
       const { name, queue } = channel;
       const memory = this.#memoryOf(channel, nowMs, view.wallMs);
@@ -96,10 +103,10 @@ export class ChannelControl {
     });
   }
 
-  /** Forgets what it knew as leader. */
+  /** Call this when this host stops being leader. */
   clear(): void {
     this.#memories.clear();
-    this.#look = undefined;
+    this.#scan = undefined;
   }
 
   #memoryOf(channel: Channel, nowMs: number, wallMs: number): Memory {
@@ -120,22 +127,30 @@ export class ChannelControl {
     return memory;
   }
 
-  /** Continues the look. Returns all warnings when it is complete. */
-  #warnings(state: ClusterState, channels: readonly Channel[], nowMs: number, wallMs: number): Warning[] | undefined {
-    if (this.#look === undefined) {
+  /**
+   * Starts a scan for warnings when one is due, or continues the current scan. Returns all warnings once the scan is
+   * complete.
+   */
+  #scanWarnings(
+    state: ClusterState,
+    channels: readonly Channel[],
+    nowMs: number,
+    wallMs: number,
+  ): Warning[] | undefined {
+    if (this.#scan === undefined) {
       const quarterMs = 250 * Math.min(...channels.map(({ settings }) => settings.afterSeconds));
-      if (nowMs - this.#lookMs < Math.min(LOOK_MAX_MS, Math.max(LOOK_MIN_MS, quarterMs))) return undefined;
-      this.#lookMs = nowMs;
-      this.#look = { found: generalWarnings(state, wallMs), from: '' };
+      if (nowMs - this.#scanStartMs < Math.min(SCAN_MAX_MS, Math.max(SCAN_MIN_MS, quarterMs))) return undefined;
+      this.#scanStartMs = nowMs;
+      this.#scan = { found: generalWarnings(state, wallMs), from: '' };
     }
-    const look = this.#look;
+    const scan = this.#scan;
     let left = VMS_PER_CALL;
-    for (const vm of state.vms(look.from)) {
-      look.from = vm.name;
+    for (const vm of state.vms(scan.from)) {
+      scan.from = vm.name;
       if (left-- === 0) return undefined;
-      look.found.push(...vmWarnings(state, vm, wallMs));
+      scan.found.push(...vmWarnings(state, vm, wallMs));
     }
-    this.#look = undefined;
-    return look.found;
+    this.#scan = undefined;
+    return scan.found;
   }
 }

@@ -1,6 +1,6 @@
 /** Raises the command format once all relevant hosts can read a higher one. */
 import { nextFormat } from '../machine/cluster/formats.ts';
-import { reads } from '../machine/format-range.ts';
+import { supportsFormat } from '../machine/format-range.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Decision, LeaderView } from './decision.ts';
 
@@ -18,7 +18,7 @@ export function planCommandFormat(state: ClusterState, view: LeaderView): Decisi
   if (format === undefined) return [];
   const all = voters.every((id) => {
     const facts = state.host(id)?.facts;
-    return facts !== undefined && reads(facts.commandFormats, format);
+    return facts !== undefined && supportsFormat(facts.commandFormats, format);
   });
   if (!all) return [];
   return [{ type: 'command', key: COMMAND_FORMAT_KEY, command: { type: 'commandFormatRaise', format } }];

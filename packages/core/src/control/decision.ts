@@ -11,14 +11,14 @@ export interface PeerView {
   readonly match: LogIndex;
   /** Monotonic time of its last message; null if there was none, or its stream has broken since. */
   readonly lastHeardMs: number | null;
-  /** Monotonic time since when its messages have come without a gap; null if there was none. */
+  /** Monotonic time since which its messages have arrived without a gap; null if there was none. */
   readonly heardSinceMs: number | null;
   /**
-   * Monotonic time at which this host applied that the peer is unreachable, whoever was leader then; null while it is
-   * reachable. So a new leader does not restart the count.
+   * Monotonic time at which this host applied the entry that marked the peer unreachable, whoever was leader then; null
+   * while the peer is reachable. A new leader therefore does not restart the count.
    */
   readonly unreachableSinceMs: number | null;
-  /** Whether it may have been heard only through a relay. The leader may have no way to it. */
+  /** Whether its messages may have arrived only through a relay. The leader may have no direct connection to it. */
   readonly isRelayed?: boolean;
   /** Set unless it is known to keep up with the log: why it is behind, or that this is not known yet. */
   readonly behind?: HostTrouble | 'unknown' | undefined;
@@ -37,7 +37,7 @@ export interface LeaderView {
   readonly transferring: boolean;
   /** The commit index. */
   readonly committed: LogIndex;
-  /** Monotonic time of the last configuration change that this leader has seen, or of its first look. */
+  /** Monotonic time of the last configuration change that this leader has seen, or else of its first pass. */
   readonly confSinceMs: number;
   /** Monotonic time of this leader's last attempt to transfer leadership; null if there was none. */
   readonly transferTriedMs: number | null;
@@ -55,7 +55,10 @@ export interface LeaderView {
   readonly awaitsHost?: (vm: Vm) => boolean;
   /** Whether a lost agent keeps its VMs for now, because most others were lost with it. */
   readonly isInOutage?: (id: NodeId) => boolean;
-  /** How many more commands of a type this pass takes. A controller that remembers its position must stop there. */
+  /**
+   * Returns how many more commands of a type this pass accepts. A controller that remembers its position must stop at
+   * that limit.
+   */
   readonly roomFor?: (type: Command['type']) => number;
   /** Keys of decisions that were carried out but neither applied nor refused yet. */
   readonly inFlight: ReadonlySet<string>;

@@ -1,6 +1,6 @@
 /** Reports the progress of a drain, VM by VM, for people. */
 import { copiedText } from '../machine/move/copy.ts';
-import { goesAnyway } from '../machine/move/moving.ts';
+import { isLeavingAnyway } from '../machine/move/moving.ts';
 import { isParked, vmsToDrain } from '../machine/move/parked.ts';
 import { startProblem, unstartedFrom } from '../machine/move/starts.ts';
 import { spareBlocker, sparesSets } from '../machine/set/spare.ts';
@@ -14,7 +14,7 @@ import { failoverWord, isFenced, type Vm } from '../model/vm/vm.ts';
 import { relocate } from '../scheduler/relocation.ts';
 import { awaitedPeer, EXAMINED_PER_HOST } from './moves.ts';
 
-/** A VM that is still on the draining host, or has left it and has not started yet. */
+/** A VM that is still on the draining host, or has left it but has not started on its new host yet. */
 export interface DrainedVm {
   readonly name: string;
   /** `moving`: it is leaving. `waiting`: its turn will come. `stuck`: it fits nowhere else now, or its set cannot spare it. */
@@ -45,15 +45,16 @@ export interface DrainProgress {
 }
 
 /** Maximum number of VMs, and of volumes, in a report. */
-const LISTED = 256;
+const LISTED_MAX = 256;
 
-function onItsWay(state: ClusterState, vm: Vm): DrainedVm {
+/** Describes a VM that is already being moved, deleted or preempted. */
+function describeLeaving(state: ClusterState, vm: Vm): DrainedVm {
   const move = moveOf(vm);
   const to = state.host(move?.targetId)?.name ?? null;
   const { name } = vm;
   if (vm.deleting) return { name, state: 'moving', to: null, text: 'is being deleted' };
-  const room = displacedBy(vm);
-  if (room !== undefined) return { name, state: 'moving', to: null, text: `is being preempted for ${room}` };
+  const preemptor = displacedBy(vm);
+  if (preemptor !== undefined) return { name, state: 'moving', to: null, text: `is being preempted for ${preemptor}` };
   if (move?.step === 'copy') {
     return { name, state: 'moving', to, text: `its volumes are being copied: ${copiedText(vm, move)}` };
   }
@@ -62,14 +63,15 @@ function onItsWay(state: ClusterState, vm: Vm): DrainedVm {
   return { name, state: 'moving', to, text: `keeps running until ${to ?? 'its target'} has built it` };
 }
 
-function afterLeaving(state: ClusterState, vm: Vm): DrainedVm {
+function describeUnstarted(state: ClusterState, vm: Vm): DrainedVm {
   const to = state.host(vm.assignment?.hostId)?.name ?? null;
   const problem = startProblem(state, vm);
   const text = problem ?? `has not started on ${to} yet`;
   return { name: vm.name, state: problem === undefined ? 'moving' : 'stuck', to, text, hasLeft: true };
 }
 
-function examine(state: ClusterState, host: Host, vm: Vm, wallMs: number): DrainedVm {
+/** Describes a VM that has not begun to move: what it waits for, or why it is stuck. */
+function describeWaiting(state: ClusterState, host: Host, vm: Vm, wallMs: number): DrainedVm {
   const { name } = vm;
   if (!host.reachable) {
     if (isParked(state, vm))
@@ -112,8 +114,9 @@ function examine(state: ClusterState, host: Host, vm: Vm, wallMs: number): Drain
 
 /** The progress of draining `host`. `wallMs` is the wall clock, for display. */
 export function drainProgress(state: ClusterState, host: Host, wallMs: number): DrainProgress {
-  const unstarted = host.drain === undefined ? [] : unstartedFrom(state, host.id).map((vm) => afterLeaving(state, vm));
-  const vms = unstarted.slice(0, LISTED);
+  const unstarted =
+    host.drain === undefined ? [] : unstartedFrom(state, host.id).map((vm) => describeUnstarted(state, vm));
+  const vms = unstarted.slice(0, LISTED_MAX);
   const counts = { moving: 0, waiting: 0, stuck: 0 };
   for (const entry of unstarted) counts[entry.state] += 1;
   let examined = 0;
@@ -121,16 +124,16 @@ export function drainProgress(state: ClusterState, host: Host, wallMs: number): 
   for (const vm of vmsToDrain(state, host).sort((a, b) => (a.name < b.name ? -1 : 1))) {
     left += 1;
     let entry: DrainedVm;
-    if (moveOf(vm) !== undefined || goesAnyway(vm)) entry = onItsWay(state, vm);
+    if (moveOf(vm) !== undefined || isLeavingAnyway(vm)) entry = describeLeaving(state, vm);
     else if (examined < EXAMINED_PER_HOST) {
       examined += 1;
-      entry = examine(state, host, vm, wallMs);
+      entry = describeWaiting(state, host, vm, wallMs);
     } else entry = { name: vm.name, state: 'waiting', to: null, text: 'has not been examined yet' };
     counts[entry.state] += 1;
-    if (vms.length < LISTED) vms.push(entry);
+    if (vms.length < LISTED_MAX) vms.push(entry);
   }
   const moved = Math.max(0, (host.drain?.total ?? left) - left - unstarted.length);
   const stored = [...state.table('volume').all()].filter(({ created, place }) => created && place?.hostId === host.id);
-  const volumes = stored.slice(0, LISTED).map(({ uid }) => uid);
+  const volumes = stored.slice(0, LISTED_MAX).map(({ uid }) => uid);
   return { host: host.name, drain: host.drain ?? null, moved, ...counts, volumes, vms };
 }

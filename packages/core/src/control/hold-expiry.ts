@@ -9,12 +9,12 @@ import type { Network } from '../model/network/network.ts';
 import type { Decision } from './decision.ts';
 
 /**
- * Releases within this fraction of the hold time are counted together, from the last of them. So a network needs few
- * marks.
+ * Releases within this fraction of the hold time share one mark, and their hold is counted from the last of them. This
+ * keeps the number of marks per network small.
  */
-const TOGETHER = 1 / 64;
+const BATCH_FRACTION = 1 / 64;
 
-/** A moment by which all addresses up to number `through` had been released. */
+/** A timer for a batch of released addresses. Releases are numbered, and the batch ends with number `through`. */
 interface Mark {
   readonly through: number;
   /** Times at which the first and the last of these releases were seen. */
@@ -24,7 +24,7 @@ interface Mark {
   sinceMs: number | null;
 }
 
-/** The count for one network. */
+/** The hold timers of one network. */
 interface Count {
   readonly createdIndex: number;
   readonly generation: number;
@@ -63,7 +63,7 @@ export class HoldExpiry {
     return decisions;
   }
 
-  /** Updates the counts with changes since the last look. */
+  /** Updates the counts with the changes since the last call. */
   #catchUp(state: ClusterState, nowMs: number): void {
     if (state === this.#state && state.table('network').version === this.#version) return;
     this.#state = state;
@@ -86,7 +86,7 @@ function counted(network: Network, before: Count | undefined, nowMs: number): Co
   const holdMs = leaderLimitMs(spec.holdSeconds * 1000);
   const last = marks.at(-1);
   if (last === undefined || last.through < released) {
-    const together = last !== undefined && nowMs - last.beganAtMs < holdMs * TOGETHER;
+    const together = last !== undefined && nowMs - last.beganAtMs < holdMs * BATCH_FRACTION;
     if (together) marks.pop();
     marks.push({ through: released, beganAtMs: together ? last.beganAtMs : nowMs, seenAtMs: nowMs, sinceMs: null });
   }

@@ -1,6 +1,7 @@
 /**
- * The leader's controller of images. It chooses the host that makes an image, and then the hosts that fetch it: those that
- * need it, and spare ones. It never takes a whole copy from a member, so no decision of it can lose an image.
+ * The leader's controller of images. It chooses the host that creates an image, and then the hosts that fetch copies:
+ * those that need the image, and spare ones. It never removes a complete copy from a member, so none of its decisions
+ * can lose an image.
  */
 import { hostsFor, poolFor, sourcesOf, takesImages } from '../machine/image/places.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -12,17 +13,23 @@ import { moveTargetId } from '../model/move/move.ts';
 import { DEFAULT_POOL } from '../model/volume/volume.ts';
 import type { Decision, LeaderView } from './decision.ts';
 
-/** Time in ms that a host may be unreachable before another one takes over its work, and its whole copy. */
+/**
+ * Time in ms that a host may be unreachable before another host takes over its unfinished work. The next constant is
+ * the same for a host with a complete copy.
+ */
 const WORK_AWAY_MS = 15_000;
 const HOLDER_AWAY_MS = 600_000;
 /** Shortest time in ms between two passes. */
 const PASS_MS = 100;
-/** Fetches of one image at a time: this many for each holder, and at least the second number. So it spreads like a tree. */
+/**
+ * Limit on concurrent fetches of one image: this many per holder, but at least `FETCHES_MIN`. The image thus spreads
+ * like a tree.
+ */
 const FETCHES_PER_HOLDER = 4;
 const FETCHES_MIN = 16;
 
 /** How long a host has been unreachable, in ms. */
-type Away = (hostId: number) => number;
+type UnreachableMs = (hostId: number) => number;
 
 function assign({ name, id }: Image, on: number, pool: string, purpose: string): Decision {
   return { type: 'command', key: `imageAssign/${id}/${purpose}`, command: { type: 'imageAssign', name, id, on, pool } };
@@ -32,7 +39,10 @@ function unassign({ name, id }: Image, { hostId: on, since }: ImageCopy): Decisi
   return { type: 'command', key: `imageUnassign/${id}/${on}`, command: { type: 'imageUnassign', name, id, on, since } };
 }
 
-/** The hosts on which a VM needs an image, or would after a move or failover, with the pool of its volume. */
+/**
+ * Returns the hosts on which a VM needs the image now, or would after a move or failover. Each maps to the pool of the
+ * volume that needs it.
+ */
 function needsOf(state: ClusterState, image: Image): Map<number, string | undefined> {
   const needs = new Map<number, string | undefined>();
   for (const vm of [...state.indexes.images.neededBy(image.name)].sort().flatMap((name) => state.vm(name) ?? [])) {
@@ -47,16 +57,28 @@ function needsOf(state: ClusterState, image: Image): Map<number, string | undefi
   return needs;
 }
 
-function isGivenUp(state: ClusterState, { origin }: Image, { hostId, pool, isWhole }: ImageCopy, away: Away): boolean {
+/**
+ * Whether to abandon a copy, because its host is lost, has been unreachable for too long, or no longer accepts images
+ * in that pool.
+ */
+function isGivenUp(
+  state: ClusterState,
+  { origin }: Image,
+  { hostId, pool, isWhole }: ImageCopy,
+  away: UnreachableMs,
+): boolean {
   const host = state.host(hostId);
   if (host === undefined || host.membership === 'lost') return true;
-  // No other host has the snapshot, so the image waits for a reboot.
+  // An image from a VM needs a snapshot that no other host has, so wait long enough for a reboot.
   if (origin !== undefined) return away(hostId) >= HOLDER_AWAY_MS || !takesImages(host, pool);
   return !isWhole && (away(hostId) >= WORK_AWAY_MS || !takesImages(host, pool));
 }
 
-/** Chooses one more host. Servers come first, because the host that makes an image decides its content. */
-function oneMore(state: ClusterState, image: Image, needs: ReturnType<typeof needsOf>): Decision[] {
+/**
+ * Assigns the image to one more host. Servers are preferred, because the host that creates an image decides its
+ * content.
+ */
+function assignOneMore(state: ClusterState, image: Image, needs: ReturnType<typeof needsOf>): Decision[] {
   const zones = image.copies.flatMap(({ hostId }) => state.host(hostId) ?? []).map(hostZone);
   const rank = (host: Host): number =>
     [
@@ -66,7 +88,8 @@ function oneMore(state: ClusterState, image: Image, needs: ReturnType<typeof nee
       !zones.includes(hostZone(host)),
     ].reduce((sum, is) => 2 * sum + Number(is), 0);
   const fresh = hostsFor(state, image);
-  // The host that was left to try may be gone. Then another attempt of an earlier one ends the wait.
+  // The last untried host may be gone. Then retry a host that has already failed, so that the image does not wait for
+  // ever.
   const [best] = (fresh.length > 0 || image.tried === undefined ? fresh : hostsFor(state, { ...image, tried: [] }))
     .map((one) => ({ ...one, free: freeMib(state, one.host, one.pool) ?? 0 }))
     .sort((a, b) => rank(b.host) - rank(a.host) || b.free - a.free);
@@ -75,14 +98,14 @@ function oneMore(state: ClusterState, image: Image, needs: ReturnType<typeof nee
   return [assign(image, host.id, poolFor(state, host, image, needs.get(host.id)) ?? pool, 'more')];
 }
 
-function planImage(state: ClusterState, image: Image, away: Away): Decision[] {
+function planImage(state: ClusterState, image: Image, away: UnreachableMs): Decision[] {
   const { content, failure, copies, spares } = image;
   const gone = copies.filter((copy) => isGivenUp(state, image, copy, away));
   if (gone.length > 0 || failure !== undefined) return gone.map((copy) => unassign(image, copy));
-  if (content === undefined) return copies.length > 0 ? [] : oneMore(state, image, needsOf(state, image));
+  if (content === undefined) return copies.length > 0 ? [] : assignOneMore(state, image, needsOf(state, image));
   const sources = sourcesOf(state, image).length;
   // One host restores a lost template, and the others then fetch it from there.
-  if (copies.length === 0 && image.backups !== undefined) return oneMore(state, image, needsOf(state, image));
+  if (copies.length === 0 && image.backups !== undefined) return assignOneMore(state, image, needsOf(state, image));
   if (sources === 0) return [];
   const needs = needsOf(state, image);
   const needed = [...needs].flatMap(([hostId, wanted]) => {
@@ -91,18 +114,18 @@ function planImage(state: ClusterState, image: Image, away: Away): Decision[] {
     return pool === undefined ? [] : assign(image, hostId, pool, String(hostId));
   });
   const fetching = copies.filter(({ isWhole, problem }) => !isWhole && problem === undefined).length;
-  const room = Math.max(FETCHES_MIN, FETCHES_PER_HOLDER * sources) - fetching;
-  if (needed.length > 0) return needed.slice(0, Math.max(0, room));
+  const freeFetches = Math.max(FETCHES_MIN, FETCHES_PER_HOLDER * sources) - fetching;
+  if (needed.length > 0) return needed.slice(0, Math.max(0, freeFetches));
   const holders = spares === false ? 1 : IMAGE_HOLDERS;
   const sound = copies.filter(({ hostId, problem }) => problem === undefined && away(hostId) < HOLDER_AWAY_MS);
   // If all fetches fail, the cause is at their source, and more hosts would not help.
   const failing = copies.filter(({ problem }) => problem !== undefined);
-  if (sound.length < holders) return failing.length < holders ? oneMore(state, image, needs) : [];
+  if (sound.length < holders) return failing.length < holders ? assignOneMore(state, image, needs) : [];
   if (sound.filter(({ isWhole }) => isWhole).length < holders) return [];
   return copies.filter(({ hostId, isWhole }) => !isWhole && !needs.has(hostId)).map((copy) => unassign(image, copy));
 }
 
-/** The controller. It remembers only when it has last looked. */
+/** The controller. It remembers only when it last ran. */
 export class ImageControl {
   #passMs = Number.NEGATIVE_INFINITY;
 
@@ -110,7 +133,7 @@ export class ImageControl {
   plan(state: ClusterState, nowMs: number, { peers }: Pick<LeaderView, 'peers'>): Decision[] {
     if (state.table('image').size === 0 || nowMs - this.#passMs < PASS_MS) return [];
     this.#passMs = nowMs;
-    const away: Away = (hostId) => nowMs - (peers.get(hostId)?.unreachableSinceMs ?? nowMs);
+    const away: UnreachableMs = (hostId) => nowMs - (peers.get(hostId)?.unreachableSinceMs ?? nowMs);
     return [...state.table('image').all()].flatMap((image) => planImage(state, image, away));
   }
 }

@@ -1,23 +1,26 @@
 /**
- * Tells whether the other hosts keep up with the log. A host that is heard but falls behind learns of no new VM, and of no
- * order to stop one. The leader treats it like a lost one.
+ * Judges whether the other hosts keep up with the log. A host that is reachable but lags learns of no new VM, and of no
+ * order to stop a VM. The leader therefore treats it like a lost host.
  */
 import type { HostTrouble } from '../model/host/host-trouble.ts';
 import type { LogIndex, NodeId } from '../raft/types.ts';
 import type { LeaseRenewMessage } from '../wire/peer-message.ts';
 import { CONTROL_OPTIONS } from './decision.ts';
 
-/** Maximum time in ms by which a host may lag with an excuse. */
+/** Maximum time in ms by which a host may lag, even if it is not at fault. */
 const LAG_MS = 60_000;
-/** Time in ms without any advance after which the agent of a relay is stuck. A busy relay feeds it only every few seconds. */
+/**
+ * Time in ms without progress after which an agent behind a relay counts as stuck. A busy relay sends it entries only
+ * every few seconds.
+ */
 const AGENT_STUCK_MS = 2 * CONTROL_OPTIONS.lostAfterMs;
 
-/** The commit index at some time, and the last verdict on the host that must reach it. */
+/** A commit index that a host must reach, the time at which it was set, and the last verdict on that host. */
 interface Goal {
   index: LogIndex;
   sinceMs: number;
   keepsUp: boolean | undefined;
-  /** How far the host had the log, and since when. */
+  /** The host's last known log index. `advancedMs` is when it last changed. */
   match: LogIndex;
   advancedMs: number;
 }
@@ -30,10 +33,10 @@ export interface Patience {
   readonly isServerOverloaded?: boolean;
 }
 
-/** What one leader has seen. Times are monotonic, in ms. */
+/** Tracks the progress of hosts during one leadership. Times are monotonic, in ms. */
 export class KeepingUp {
   readonly #goals = new Map<NodeId, Goal>();
-  /** What hosts have said about themselves. */
+  /** The problems that hosts have reported about themselves. */
   readonly #troubles = new Map<NodeId, HostTrouble>();
 
   /** Forgets the progress of hosts. Call this when this host stops being leader, or was suspended. */
@@ -41,15 +44,15 @@ export class KeepingUp {
     this.#goals.clear();
   }
 
-  /** Notes what a host says about itself in a renewal. */
+  /** Records the problems that a host reports in a lease renewal. */
   received(id: NodeId, { isDiskSlow, isOverloaded }: Pick<LeaseRenewMessage, 'isDiskSlow' | 'isOverloaded'>): void {
     if (isOverloaded || isDiskSlow) this.#troubles.set(id, isOverloaded ? 'load' : 'disk');
     else if (!this.isBehind(id)) this.#troubles.delete(id);
   }
 
   /**
-   * Whether a host that has the log up to `match` keeps up; undefined while that is not known yet. A silent host is not judged.
-   * One that fell behind must do better than one that kept up, so that the verdict does not change back and forth.
+   * Returns whether a host with the log up to `match` keeps up, or undefined while that is unknown. A silent host is
+   * not judged. A host that has fallen behind must meet a stricter limit to recover, so that the verdict does not flap.
    */
   judge(
     id: NodeId,

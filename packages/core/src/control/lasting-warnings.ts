@@ -1,46 +1,52 @@
-/** Decides when a warning has lasted long enough for a channel, and when it has been gone for long enough. */
+/**
+ * Debounces warnings for a channel: decides when a warning has lasted long enough to be announced, and when it has been
+ * absent long enough to count as ended.
+ */
 import { backoffDelay } from '../base/backoff.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { clip } from '../machine/state/transaction.ts';
 import { AT_ONCE } from '../machine/warning/losses.ts';
-import { folded, warningKey } from '../machine/warning/warnings.ts';
+import { foldWarnings, warningKey } from '../machine/warning/warnings.ts';
 import { type Channel, NOTICE_TEXT_MAX, NOTICES_MAX } from '../model/channel/channel.ts';
 import type { Warning } from '../model/warning/warning.ts';
 
-/** Each return of a warning doubles the time for which it must be gone, up to this many times the channel's setting. */
+/**
+ * Each recurrence of a warning doubles the time for which it must be absent, up to this multiple of the channel's
+ * `afterSeconds`.
+ */
 const QUIET_FACTOR_MAX = 16;
 
-/** What the leader has seen of one key. Times are monotonic. */
+/** What the leader has observed of one warning key. Times are monotonic. */
 interface Seen {
   sinceMs: number;
-  /** Undefined while the warning is there. */
+  /** When the warning disappeared; undefined while it is present. */
   goneMs: number | undefined;
   isOpen: boolean;
   /** How often the channel has opened it lately. */
   openings: number;
 }
 
-/** The leader's memory for one channel. A new leader begins to count anew, which only delays a notice. */
+/** The leader's memory for one channel. A new leader restarts all timers, which only delays a notice. */
 export class LastingWarnings {
   readonly #seen = new Map<string, Seen>();
 
-  /** What the channel must be told, after a look that has found these warnings. */
+  /** Takes the warnings that a scan has found, and returns those that have begun or ended for this channel. */
   look(state: ClusterState, channel: Channel, found: readonly Warning[], nowMs: number) {
     const afterMs = channel.settings.afterSeconds * 1000;
     const quietMs = ({ openings }: Seen): number => backoffDelay(openings, [afterMs, QUIET_FACTOR_MAX * afterMs]);
     const isOver = (seen: Seen): boolean => seen.goneMs !== undefined && nowMs - seen.goneMs >= quietMs(seen);
     const open = new Set(channel.open.map(({ key }) => key));
-    // A channel could tell of its own failure only when that is over.
+    // Skip the warning about this channel itself, which it could deliver only after it has recovered.
     const present = found.filter(({ key }) => key !== warningKey(channel, 'state'));
     const lasting = present.filter(({ key, code }) => {
-      const seen = this.#of(key, nowMs);
+      const seen = this.#entryFor(key, nowMs);
       // A shorter gap does not count, so that a VM which fails again and again is reported too.
       if (isOver(seen)) seen.sinceMs = nowMs;
       return !open.has(key) && (AT_ONCE.has(code) || nowMs - seen.sinceMs >= afterMs);
     });
-    const due = folded(state, lasting, channel.open);
+    const due = foldWarnings(state, lasting, channel.open);
     const there = new Set([...present, ...due].map(({ key }) => key));
-    for (const key of open) this.#of(key, nowMs);
+    for (const key of open) this.#entryFor(key, nowMs);
     for (const [key, seen] of this.#seen) {
       seen.goneMs = there.has(key) ? undefined : (seen.goneMs ?? nowMs);
       if (open.has(key) && !seen.isOpen) seen.openings += 1;
@@ -52,10 +58,10 @@ export class LastingWarnings {
       .filter(({ key }) => !open.has(key))
       .slice(0, NOTICES_MAX - open.size)
       .map((warning) => ({ ...warning, message: clip(warning.message, NOTICE_TEXT_MAX) }));
-    return { began, ended: [...open].filter((key) => isOver(this.#of(key, nowMs))) };
+    return { began, ended: [...open].filter((key) => isOver(this.#entryFor(key, nowMs))) };
   }
 
-  #of(key: string, nowMs: number): Seen {
+  #entryFor(key: string, nowMs: number): Seen {
     const seen = this.#seen.get(key) ?? { sinceMs: nowMs, goneMs: undefined, isOpen: false, openings: 0 };
     this.#seen.set(key, seen);
     return seen;

@@ -46,7 +46,7 @@ export class LockExpiry {
     return decisions;
   }
 
-  /** Updates the sessions with changes since the last look. */
+  /** Updates the sessions with the changes since the last call. */
   #catchUp(state: ClusterState, nowMs: number): void {
     if (state === this.#state && state.table('lock').version === this.#version) return;
     this.#state = state;
@@ -55,7 +55,7 @@ export class LockExpiry {
     this.#sessions = new Map();
     for (const lock of state.table('lock').all()) {
       for (const claim of lock.waiters) this.#count(lock, claim, before, nowMs);
-      // A rollout has its slot until the host is through, and renews nothing.
+      // A rollout holds its slot until the host is updated, and never renews it.
       for (const claim of lock.holders) if (claim.rollout === undefined) this.#count(lock, claim, before, nowMs);
     }
   }

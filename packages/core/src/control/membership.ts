@@ -10,7 +10,7 @@
  * - a host that comes back becomes a voter again only if it is needed.
  */
 import { nextFormat } from '../machine/cluster/formats.ts';
-import { reads } from '../machine/format-range.ts';
+import { supportsFormat } from '../machine/format-range.ts';
 import { takenHosts, yieldsVote } from '../machine/rollout/guard.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { type Host, hostZone, wasLost } from '../model/host/host.ts';
@@ -77,7 +77,7 @@ function readsCommands({ state, view }: Situation, host: Host): boolean {
   const { cluster } = state;
   if (cluster === undefined || host.facts === undefined) return false;
   if (view.inFlight.has(COMMAND_FORMAT_KEY) || nextFormat(state) !== undefined) return false;
-  return reads(host.facts.commandFormats, cluster.commandFormat);
+  return supportsFormat(host.facts.commandFormats, cluster.commandFormat);
 }
 
 /** Whether a learner could become a voter immediately. */
@@ -92,6 +92,10 @@ function isTrusted(situation: Situation, host: Host): boolean {
   return !wasLost(host) || (host.reachable && isSteady(situation, host.id, situation.graceMs));
 }
 
+/**
+ * Returns the hosts that compete for a vote: current voters, and learners that could vote now. Agents and leaving hosts
+ * are excluded.
+ */
 function contendersOf(situation: Situation): Contender[] {
   const { state, view } = situation;
   const contenders: Contender[] = [];
@@ -114,8 +118,11 @@ function contendersOf(situation: Situation): Contender[] {
   return contenders;
 }
 
-/** A better set of voters, once everything has been healthy for a long time. */
-function rebalanced(
+/**
+ * Returns the voters with one of them exchanged for a better host, but only after everything has been healthy for a
+ * long time.
+ */
+function rebalancedVoters(
   situation: Situation,
   contenders: readonly Contender[],
   chosen: readonly Contender[],
@@ -131,8 +138,11 @@ function rebalanced(
   return [...chosen.filter((one) => one !== exchange.out), exchange.in].map(({ id }) => id);
 }
 
-/** The host that should vote in place of a single voter that shuts down, or whose turn in a rollout has come. */
-function heirOf(
+/**
+ * Replaces a sole voter that is shutting down, or whose turn in a rollout has come. Returns the new list of voters, or
+ * undefined if no replacement is needed or available.
+ */
+function replaceSoleVoter(
   situation: Situation,
   contenders: readonly Contender[],
   chosen: readonly Contender[],
@@ -145,8 +155,8 @@ function heirOf(
   // An uncommitted step of a rollout may reboot the very host that would get the vote.
   const isCalm = ![...view.inFlight].some((key) => key.startsWith('rollout/'));
   const steady = able.filter(({ id }) => isCalm && isSteady(situation, id, options.lostAfterMs));
-  const heir = able.find(({ votes }) => votes) ?? steady.find(({ preferred }) => preferred) ?? steady[0];
-  return heir === undefined ? undefined : [heir.id];
+  const replacement = able.find(({ votes }) => votes) ?? steady.find(({ preferred }) => preferred) ?? steady[0];
+  return replacement === undefined ? undefined : [replacement.id];
 }
 
 /** The successor of a leader that will lose its vote: the remaining voter with most of the log. */
@@ -163,7 +173,10 @@ function successor(situation: Situation, target: readonly NodeId[]): NodeId | un
   return best;
 }
 
-/** Whether to try a transfer now. A leader that shuts down has no time for a pause, or for an attempt that must fail. */
+/**
+ * Whether to try a leadership transfer now. A leader that is shutting down skips the pause between attempts, but waits
+ * until a new voter has applied its promotion, because an earlier attempt would fail.
+ */
 function isTransferDue({ state, view, nowMs, options }: Situation): boolean {
   if (state.host(view.selfId)?.shutdownIndex !== undefined) return nowMs - view.confSinceMs >= APPLIED_MS;
   return view.transferTriedMs === null || nowMs - view.transferTriedMs >= options.transferPauseMs;
@@ -188,11 +201,14 @@ function changesTo(situation: Situation, target: readonly NodeId[]): ConfChangeS
 function lostVoterEvents(situation: Situation, target: readonly NodeId[]): Decision[] {
   const { state, view, graceMs } = situation;
   const dead = view.confState.voters.filter((id) => !target.includes(id) && isDead(situation, id));
-  const heirs = target.filter((id) => !view.confState.voters.includes(id)).map((id) => state.host(id)?.name ?? id);
+  const replacements = target
+    .filter((id) => !view.confState.voters.includes(id))
+    .map((id) => state.host(id)?.name ?? id);
   return dead.flatMap((id): Decision[] => {
     const host = state.host(id);
     if (host === undefined || host.membership === 'leaving') return [];
-    const instead = heirs.length === 0 ? 'the others vote without it' : `${heirs.join(', ')} votes in its place`;
+    const instead =
+      replacements.length === 0 ? 'the others vote without it' : `${replacements.join(', ')} votes in its place`;
     const message = `unreachable for more than ${Math.round(graceMs / 1000)} s: ${instead}`;
     const about = { kind: 'host', name: host.name } as const;
     const command = { type: 'eventRecord', about, severity: 'warning', reason: 'VoterReplaced', message } as const;
@@ -204,15 +220,16 @@ function lostVoterEvents(situation: Situation, target: readonly NodeId[]): Decis
 function planVoters(situation: Situation): Decision[] {
   const { state, view, isSafe } = situation;
   const { voters } = view.confState;
-  // Another leader would count on the end of this host's lease.
+  // Keep the vote while this host's VMs may outlast its lease, because a new leader would assume that they stop when
+  // the lease ends.
   if (view.isUnfenced === true && voters.length === 1) return [];
   const wanted = state.cluster?.settings.voters ?? voters.length;
   const contenders = contendersOf(situation);
   const chosen = chooseVoters(contenders, wanted, voters.length);
   // No host may vote any more. The group stays as it is, because it cannot exist without voters.
   if (chosen.length === 0) return [];
-  let target = heirOf(situation, contenders, chosen) ?? chosen.map(({ id }) => id);
-  if (changesTo(situation, target) === undefined) target = rebalanced(situation, contenders, chosen) ?? target;
+  let target = replaceSoleVoter(situation, contenders, chosen) ?? chosen.map(({ id }) => id);
+  if (changesTo(situation, target) === undefined) target = rebalancedVoters(situation, contenders, chosen) ?? target;
   if (!target.includes(view.selfId)) {
     const to = successor(situation, target);
     if (to !== undefined) return isTransferDue(situation) ? [{ type: 'transferLeader', key: KEY, to }] : [];
@@ -222,7 +239,7 @@ function planVoters(situation: Situation): Decision[] {
   }
   const changes = changesTo(situation, target);
   if (changes === undefined) return [];
-  // Messages that waited for a suspended leader look new, but their senders may be gone.
+  // Wait after a suspension. Messages that queued up meanwhile look fresh, but their senders may be gone.
   if (view.wokeMs !== undefined && situation.nowMs - view.wokeMs <= situation.options.lostAfterMs) return [];
   const safe = isSafe(
     { from: voters, to: target },

@@ -6,8 +6,8 @@
 import { firstFew } from '../base/first-few.ts';
 import { inTurn, rotated } from '../base/in-turn.ts';
 import { catchingUp } from '../machine/mirror/take-over.ts';
-import { emptying, goesAnyway, loadsWithout } from '../machine/move/moving.ts';
-import { passingObstacle } from '../machine/move/obstacles.ts';
+import { emptying, isLeavingAnyway, loadsWithout } from '../machine/move/moving.ts';
+import { transientObstacle } from '../machine/move/obstacles.ts';
 import { vmsToDrain } from '../machine/move/parked.ts';
 import { startProblem, unstartedFrom } from '../machine/move/starts.ts';
 import { misfits } from '../machine/placement/fit.ts';
@@ -39,11 +39,14 @@ export const EXAMINED_WHEN_STUCK = 8;
 export const TURN_MS = 1_000;
 
 /** Time in ms for which a new drain waits for a VM that can soon migrate live. */
-const PATIENCE_MS = 60_000;
-/** The same for a VM whose peer catches up, as after the peer's own turn in a rollout. */
+const LIVE_WAIT_MS = 60_000;
+/**
+ * Time in ms for which a new drain waits for a VM whose mirror peer is resynchronising, as it does after its own turn
+ * in a rollout.
+ */
 const RESYNC_MS = 3_600_000;
 /** Maximum number of VMs named in a note. */
-const NAMED = 8;
+const NAMED_MAX = 8;
 
 function byName(a: Vm, b: Vm): number {
   return a.name < b.name ? -1 : 1;
@@ -89,7 +92,7 @@ interface Progress {
   readonly moves: readonly Decision[];
   /** The examined VMs that fit nowhere else, with reasons. */
   readonly stuck: readonly string[];
-  /** The sets that can spare an examined VM as soon as other members are ready. */
+  /** The sets that can spare an examined VM only once other members are ready. */
   readonly awaited: ReadonlySet<string>;
   /** Number of VMs that have left, and have not started yet. */
   readonly unstarted: number;
@@ -106,12 +109,12 @@ interface Progress {
 /** The VMs to examine in this pass. If there are many, they take turns. */
 function toExamine(vms: readonly Vm[], drain: Drain, left: number, wallMs: number): readonly Vm[] {
   // If all VMs were stuck and nothing has changed, they probably still are.
-  const most = drain.outcome === 'stuck' && drain.left === left ? EXAMINED_WHEN_STUCK : EXAMINED_PER_HOST;
-  if (vms.length <= most) return vms;
-  return rotated(vms, Math.floor(Math.max(0, wallMs) / TURN_MS) * most).slice(0, most);
+  const limit = drain.outcome === 'stuck' && drain.left === left ? EXAMINED_WHEN_STUCK : EXAMINED_PER_HOST;
+  if (vms.length <= limit) return vms;
+  return rotated(vms, Math.floor(Math.max(0, wallMs) / TURN_MS) * limit).slice(0, limit);
 }
 
-/** A VM whose last move failed recently, with the reason. */
+/** Describes the failure if the VM's last move failed recently. Otherwise returns undefined. */
 function recentFailure({ name, moveFailure: failure }: Vm, wallMs: number): string | undefined {
   const isRecent = failure !== undefined && delaysDrain(failure, wallMs);
   return isRecent ? `${name} (failed to move: ${failure.message})` : undefined;
@@ -134,17 +137,19 @@ interface HostPlan {
   awaitsVm: boolean;
 }
 
+/** Plans the moves off one draining host, and summarises its progress. */
 function planHost(state: ClusterState, host: Host, drain: Drain, pass: Pass, view: View): Progress {
   const unstarted = unstartedFrom(state, host.id);
   const failed = unstarted.flatMap((vm) => {
     const problem = startProblem(state, vm);
     return problem === undefined ? [] : `${vm.name} ${problem}`;
   });
-  // A VM keeps its turn until it starts. Otherwise all would be stopped before the first one fails.
+  // A moved VM counts against `parallel` until it starts. Otherwise all VMs would be stopped before the first failure
+  // shows.
   const starting = unstarted.length - failed.length;
   const room = drain.parallel - emptying(state, host.id) - starting;
   const all = vmsToDrain(state, host).sort(byName);
-  const candidates = all.filter((vm) => moveOf(vm) === undefined && !goesAnyway(vm));
+  const candidates = all.filter((vm) => moveOf(vm) === undefined && !isLeavingAnyway(vm));
   const examined = toExamine(candidates, drain, all.length, view.wallMs);
   const plan: HostPlan = {
     state,
@@ -171,7 +176,10 @@ function planHost(state: ClusterState, host: Host, drain: Drain, pass: Pass, vie
   return { moves, stuck, awaited, unstarted: unstarted.length, failed, rest, isProgressing, isWhole };
 }
 
-/** The peer for whose resynchronisation a VM waits, if it has found no host. */
+/**
+ * For a VM that found no host: returns the name of its mirror peer if that is still resynchronising, so that the VM can
+ * move there soon.
+ */
 export function awaitedPeer(
   state: ClusterState,
   vm: Vm,
@@ -180,7 +188,10 @@ export function awaitedPeer(
   return reason === 'Stays' || reason === 'Pinned' || reason === 'Manual' ? undefined : catchingUp(state, vm);
 }
 
-/** Whether a parked VM is about to get its host back, where its frozen process goes on. It moves after that. */
+/**
+ * Whether a VM that is stored without a host is about to be reassigned to its former host, where its frozen process
+ * resumes. It moves only after that.
+ */
 function isReturning(state: ClusterState, { name, assignment }: Vm): boolean {
   const vm = state.vm(name);
   const host = state.host(assignment?.hostId);
@@ -198,8 +209,8 @@ function planVm(plan: HostPlan, vm: Vm, epoch: number): void {
     stuck.push(failure);
     return;
   }
-  const isEarly = drain.mode === 'drain' && Math.abs(wallMs - drain.startedAtMs) < PATIENCE_MS;
-  if ((isEarly && passingObstacle(vm) !== undefined) || isReturning(state, vm)) {
+  const isEarly = drain.mode === 'drain' && Math.abs(wallMs - drain.startedAtMs) < LIVE_WAIT_MS;
+  if ((isEarly && transientObstacle(vm) !== undefined) || isReturning(state, vm)) {
     plan.awaitsVm = true;
     return;
   }
@@ -241,7 +252,7 @@ function planGroup(plan: HostPlan, vm: Vm, goal: Relocation & { type: 'together'
   plan.room -= goal.vms.length;
 }
 
-/** Counts these VMs as moving if their sets can spare them. Otherwise it notes why `vm` waits, and returns false. */
+/** Counts these VMs as moving if their sets can spare them. Otherwise records why `vm` waits, and returns false. */
 function takeFromSets(
   { state, drain, pass: { planned }, stuck, awaited }: HostPlan,
   vm: Vm,
@@ -272,21 +283,21 @@ function isTogether(decision: Decision): boolean {
 
 /** Which VMs stay and why, in one line. */
 function stuckText({ stuck, rest }: Progress): string {
-  const named = stuck.slice(0, NAMED).join('; ');
-  const more = rest > NAMED ? `; and ${rest - NAMED} more` : '';
+  const named = stuck.slice(0, NAMED_MAX).join('; ');
+  const more = rest > NAMED_MAX ? `; and ${rest - NAMED_MAX} more` : '';
   return `${rest} ${rest === 1 ? 'VM stays' : 'VMs stay'}: ${named}${more}`;
 }
 
-/** The parts of a note that are not empty, in one line. */
-function line(...parts: readonly string[]): string {
+/** Joins the non-empty parts of a note into one line. */
+function joinParts(...parts: readonly string[]): string {
   return parts
     .filter((part) => part !== '')
     .join('; ')
     .slice(0, 1024);
 }
 
-/** The note to record about a drain, if it differs from the current one. */
-function note(
+/** Plans the command that records a drain's outcome and message, if they differ from the stored ones. */
+function planDrainNote(
   state: ClusterState,
   host: Host,
   drain: Drain,
@@ -306,18 +317,18 @@ function note(
     const down = unstarted === 0 ? '' : ` and ${unstarted} not started`;
     const why = progress.stuck.length === 0 ? '' : stuckText(progress);
     const passed = `the deadline passed with ${left} of ${drain.total} VMs left${down}`;
-    return decide('expired', line(passed, ...failed, why));
+    return decide('expired', joinParts(passed, ...failed, why));
   }
   const sets = [...progress.awaited].sort();
   const waits = sets.length === 0 ? '' : `waits for ${sets.length === 1 ? 'set' : 'sets'} ${firstFew(sets, 3)}`;
-  if (progress.isProgressing) return decide(undefined, line(...failed, waits));
+  if (progress.isProgressing) return decide(undefined, joinParts(...failed, waits));
   // The VMs that wait for a set may not have been examined in this turn.
   if (!progress.isWhole && drain.outcome === undefined && drain.message !== undefined) {
     if ([...state.vmsOnHost(host.id)].some((vm) => spareBlocker(state, [vm])?.isStuck === false)) return undefined;
   }
   // Only some VMs were examined, so the earlier note about all of them stays valid.
   if (!progress.isWhole && drain.outcome === 'stuck' && drain.left === left) return undefined;
-  return decide('stuck', line(...failed, left === 0 ? '' : stuckText(progress)));
+  return decide('stuck', joinParts(...failed, left === 0 ? '' : stuckText(progress)));
 }
 
 /** Whether the state may not show all moves that the leader has decided on. */
@@ -326,12 +337,15 @@ export function isMoveInFlight({ inFlight }: Pick<View, 'inFlight'>): boolean {
   return false;
 }
 
-/** Whether a pass may end before it has examined every draining host. */
+/** Whether a pass may run out of searches before it has examined every draining host. */
 export function drainsTakeTurns(state: ClusterState): boolean {
   return Math.min(state.vmCount, state.hostCount * EXAMINED_PER_HOST) > searchesPerPass(state);
 }
 
-/** The draining hosts. Only one stuck drain comes before the others, whose deadlines may still be met. */
+/**
+ * Orders the draining hosts for one pass: one stuck drain, then the drains that are not stuck and may still meet their
+ * deadlines, then the other stuck ones.
+ */
 function drainsInTurn(state: ClusterState, wallMs: number): Host[] {
   const all = [...state.hosts()].filter(({ drain }) => isDraining(drain));
   const { stuck = [], others = [] } = Object.groupBy(all, ({ drain }) =>
@@ -340,7 +354,7 @@ function drainsInTurn(state: ClusterState, wallMs: number): Host[] {
   return inTurn(stuck, wallMs).toSpliced(1, 0, ...inTurn(others, wallMs));
 }
 
-/** Whether the drain of a host would go on if a pass examined it now. */
+/** Whether the drain of a host would make progress if a pass examined it now. */
 export function wouldProgress(state: ClusterState, host: Host, view: View): boolean {
   return (
     host.reachable && host.drain !== undefined && planHost(state, host, host.drain, newPass(state), view).isProgressing
@@ -368,7 +382,7 @@ export function planMoves(state: ClusterState, view: View): Decision[] {
     if (pass.effort.searches <= 0 && !isEmpty) continue;
     const progress = planHost(state, host, drain, pass, view);
     if (!isLate) decisions.push(...progress.moves);
-    const noted = note(state, host, drain, progress, isLate);
+    const noted = planDrainNote(state, host, drain, progress, isLate);
     if (noted !== undefined) decisions.push(noted);
   }
   return decisions;

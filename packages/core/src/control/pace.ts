@@ -1,23 +1,30 @@
 /**
- * Every entry goes to every host. In a large cluster, the leader must not decide faster than relays can pass its entries on,
- * or than most agents take them. Else the loss of some hosts would make all others fall far behind.
+ * Rate-limits the leader's decisions. Every log entry goes to every host. In a large cluster, the leader must not
+ * create entries faster than relays can forward them, or than most agents can apply them. Otherwise the loss of some
+ * hosts would make all others fall far behind.
  */
 
 import type { Command } from '../machine/command.ts';
 import { encodeValue } from '../machine/state/record-codec.ts';
 import type { LogIndex, NodeId } from '../raft/types.ts';
 
-/** Bytes per ms for all hosts together: what two relays send, less a reserve for the changes of users. */
+/** Bytes per ms for all hosts together: what two relays can send, minus a reserve for users' changes. */
 const BYTES_PER_MS = 56_000;
 /** Bytes of an entry without its command. */
 const ENVELOPE_BYTES = 80;
-/** Commands of one type in one pass, times hosts. */
+/** Limit on the commands of one type in one pass, multiplied by the number of hosts. */
 const COPIES_PER_PASS = 128_000;
-/** Longest rest in ms. A much longer one would look like a suspension of the leader. */
+/** Maximum pause between two passes, in ms. A much longer one would look like a suspension of the leader. */
 const REST_MAX_MS = 1_000;
-/** Commands of one type that most agents may lack in any case. Up to 32 VMs fail over without waiting for them. */
+/**
+ * Number of commands of one type by which the leader may always be ahead of most agents. So up to 32 VMs fail over
+ * without waiting for the agents.
+ */
 const LEAST_AHEAD = 32;
-/** Time in ms for which commands allow as many more, once most agents have them. It covers two heartbeats of an agent. */
+/**
+ * Commands that most agents have applied raise the limit by their number, for this many ms after their pass. It covers
+ * two heartbeats of an agent.
+ */
 const SPAN_MS = 3_000;
 /** Time in ms after which commands no longer count, so that faulty agents cannot stop all decisions. */
 const GIVE_UP_MS = 30_000;
@@ -29,26 +36,32 @@ export interface LogProgress {
   readonly appliedByMost: LogIndex;
 }
 
-/** The commands of one pass by their type. Their entries are at `index` or before. */
+/** The number of commands of one pass, by type. Their entries are at `index` or before. */
 interface Pass {
   readonly counts: ReadonlyMap<Command['type'], number>;
   readonly atMs: number;
   readonly index: LogIndex;
 }
 
-/** The pace of one leader. A decision that gets no room is made again in a later pass. */
+/** The rate limiter of one leader. A decision over the limit is dropped, and made again in a later pass. */
 export class Pace {
-  /** Each type has its own room, so that a mass of failovers does not keep their VMs from being placed. */
+  /**
+   * The commands of this pass by type. Each type has its own limit, so that a mass failover does not starve the
+   * placement of its VMs.
+   */
   #counts = new Map<Command['type'], number>();
-  /** The passes that most agents lack, or have taken quickly and lately. */
+  /** Earlier passes that still count: those that most agents have not applied yet, and recent ones that they have. */
   #earlier: Pass[] = [];
-  /** Lost hosts that this pass had no room to mark as unreachable. A VM that is placed there would have to fail over again. */
+  /**
+   * Lost hosts that this pass could not mark as unreachable because of the limit. A VM placed there would have to fail
+   * over again.
+   */
   readonly #unmarked = new Set<NodeId>();
   #appliedByMost: LogIndex = 0;
   #passMs = 0;
   #restMs = 0;
 
-  /** Begins a pass, unless the entries of the last one need more time. */
+  /** Begins a pass. Returns false if the entries of the last pass need more time. */
   begin(nowMs: number, { lastIndex, appliedByMost }: LogProgress): boolean {
     if (nowMs < this.#passMs + Math.min(REST_MAX_MS, this.#restMs)) return false;
     if (this.#counts.size > 0) {
@@ -65,7 +78,7 @@ export class Pace {
     return true;
   }
 
-  /** How many more commands of a type this pass takes. */
+  /** Returns how many more commands of a type this pass accepts. */
   roomFor(type: Command['type'], hosts: number): number {
     let ahead = LEAST_AHEAD;
     for (const { counts, index } of this.#earlier)
@@ -73,7 +86,7 @@ export class Pace {
     return Math.min(Math.floor(COPIES_PER_PASS / hosts), ahead) - (this.#counts.get(type) ?? 0);
   }
 
-  /** Counts a command if this pass has room for it. */
+  /** Counts a command and returns true if this pass accepts it. */
   admits(command: Command, hosts: number): boolean {
     const isUnfit = command.type === 'vmAssign' && this.#unmarked.has(command.hostId);
     if (isUnfit || this.roomFor(command.type, hosts) <= 0) {

@@ -7,7 +7,7 @@ import { type PlacementCommand, SCHEDULE_LIMITS, type ScheduleLimits, schedule }
 import type { Decision, LeaderView } from './decision.ts';
 
 const PREFIX = 'place/';
-/** A search for victims looks at VMs too, so it costs about as much as this many searches for a host. */
+/** A search for VMs to preempt also examines VMs, so it costs about as much as this many searches for a host. */
 const PREEMPTION_SEARCHES = 10;
 
 /**
@@ -20,7 +20,8 @@ export function planPlacement(
   limits: ScheduleLimits = SCHEDULE_LIMITS,
 ): Decision[] {
   for (const key of view.inFlight) if (key.startsWith(PREFIX)) return [];
-  // A VM that is going to continue from its replica does not wait for its data, so nobody needs that warning.
+  // Drop `vmUnplaceable` for a VM that will fail over to its replica. It does not wait for its data, so the warning
+  // would be needless.
   const isNeedless = ({ type, name }: PlacementCommand): boolean => {
     const vm = type === 'vmUnplaceable' ? state.vm(name) : undefined;
     return vm !== undefined && automaticFailover(state, vm, view.wallMs) !== undefined;

@@ -7,7 +7,10 @@ import type { HostTrouble } from '../model/host/host-trouble.ts';
 import { isFenced } from '../model/vm/vm.ts';
 import { type ControlOptions, type Decision, heard, type LeaderView } from './decision.ts';
 
-/** Whether a host is reachable, or its trouble, as far as the leader can tell; otherwise undefined. */
+/**
+ * Returns true if the host is reachable, false if it is silent, the cause if it is heard but lags, and undefined if the
+ * leader cannot tell yet.
+ */
 function judge(
   host: Host,
   view: LeaderView,
@@ -25,7 +28,9 @@ function judge(
   return nowMs - sinceMs > options.lostAfterMs ? false : undefined;
 }
 
-/** A host that was lost earlier, and has no VM left to wait for, is no sign of an outage. */
+/**
+ * Whether a host was already lost outside an outage, and has no fenced VM left. Its silence is not a sign of an outage.
+ */
 function wasGivenUp(state: ClusterState, { id, reachable, inOutage }: Host): boolean {
   return !reachable && !inOutage && ![...state.vmsOnHost(id)].some(({ spec }) => isFenced(spec));
 }

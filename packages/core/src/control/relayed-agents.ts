@@ -1,4 +1,8 @@
-/** What a leader knows of agents from their relays. */
+/**
+ * Tracks the agents that the leader hears of only through relays, and delays failovers during an outage. An outage
+ * means that most agents are silent at once. A fleet is a cluster with more agents than `directHosts`, the size up to
+ * which agents follow the leader directly.
+ */
 
 import type { Command } from '../machine/command.ts';
 import { agentsOf, isExpectedBack } from '../machine/host/agents.ts';
@@ -13,16 +17,19 @@ import type { UnreachableSince } from './unreachable-since.ts';
 
 /** Longest time in ms for which a leader waits for further agents after the first report. */
 const RETURN_MS = 180_000;
-/** Longest gap in ms between two arrivals, per agent that has arrived. An agent may pause as long between two dials. */
+/**
+ * The leader waits for the next agent this many ms per agent that has already arrived. An agent may pause that long
+ * between two dials.
+ */
 const GAP_MS = 30;
-/** Further gap in ms after a long outage, when the agents may be booting. */
+/** Additional wait in ms after a long outage, when the agents may be booting. */
 const BOOT_GAP_MS = 30_000;
 /** Time in ms per host after the start of this daemon, during which agents may still be dialling it. */
 const START_MS = 60;
 /** Time in ms after which an agent counts as silent. That is before its lease ends. */
 const SILENT_MS = 2_500;
 
-function waitMsOf(state: ClusterState): number {
+function outageWaitMs(state: ClusterState): number {
   return outageWaitSeconds(state.cluster?.settings) * 1000;
 }
 
@@ -37,25 +44,30 @@ export class RelayedAgents {
   readonly #unreachable: Pick<UnreachableSince, 'of'>;
   /** Empty in a small cluster. */
   #agents: readonly NodeId[] = [];
-  /** When the present outage began. Each new leader has one, until its first reports come. */
+  /** When the current outage began. Each new leader starts in an outage, until the first reports arrive. */
   #outageMs: number | undefined;
-  /** When it last saw an outage that was longer than that. */
+  /** When this leader last saw a long outage: one that has lasted at least `lostAfterMs`. */
   #longOutageMs: number | undefined;
-  /** When this host last had been without a quorum for long. No leader saw an outage at that time. */
+  /**
+   * When this host last found that it had been without a quorum for at least `lostAfterMs`. No leader could see an
+   * outage at that time.
+   */
   #leaderlessMs = Number.NEGATIVE_INFINITY;
-  /** The term and that time when this host last had a quorum. */
+  /** The term and the value of the field above when this host last had a quorum. */
   #withQuorum = { term: 0, leaderlessMs: this.#leaderlessMs };
-  /** The first pass of this leader. */
+  /** When this leader's first pass ran. */
   #ledMs: number | undefined;
+  /** When the first agent of the current wave of arrivals was reported. */
   #firstMs = 0;
   #waitsUntilMs = Number.NEGATIVE_INFINITY;
 
-  /** `directHosts` is the option of the loop. A fleet has more agents than that. */
+  /** `directHosts` is the option of the loop with that name. */
   constructor(directHosts: number, unreachable: Pick<UnreachableSince, 'of'>) {
     this.#unreachable = unreachable;
     this.#directHosts = directHosts;
   }
 
+  /** Records a relay's report on an agent. A newly arrived agent extends the wait for further agents. */
   reported(id: NodeId, applied: LogIndex, nowMs: number): void {
     this.#reportedMs.set(id, nowMs);
     if (!this.applied.has(id)) {
@@ -74,26 +86,26 @@ export class RelayedAgents {
     return this.#reportedMs.get(id);
   }
 
-  /** Call this on each tick, also on a follower. */
+  /** Tracks periods without a quorum. Call this on each tick, also on a follower. */
   watch(nowMs: number, noQuorumSinceMs: number | null, term: number): void {
     this.startedMs ??= nowMs;
     const sinceMs = Math.max(noQuorumSinceMs ?? nowMs, this.startedMs);
     if (nowMs - sinceMs >= CONTROL_OPTIONS.lostAfterMs) this.#leaderlessMs = nowMs;
     if (noQuorumSinceMs !== null) return;
-    // If the leader has stayed, only this host was cut off.
+    // If the term is unchanged, only this host was cut off, so forget the period without a quorum.
     if (term === this.#withQuorum.term) this.#leaderlessMs = this.#withQuorum.leaderlessMs;
     else this.#withQuorum = { term, leaderlessMs: this.#leaderlessMs };
   }
 
   /**
-   * Call this before each pass. If most agents of a fleet are silent, the servers' own link is the likely cause. A
-   * failover would then restart every VM, on the first few hosts that return.
+   * Detects the start and end of an outage. Call this before each pass. If most agents of a fleet are silent, the
+   * likely cause is the servers' own link. A failover would then restart every VM on the first few hosts that return.
    */
   look(state: ClusterState, nowMs: number): void {
     this.#ledMs ??= nowMs;
     this.#agents = state.hostCount > this.#directHosts && inForce(state, 6) ? agentsOf(state) : [];
     const sinceMs = nowMs - Math.min(SILENT_MS, leaseTimingOf(state.cluster?.settings).ttlMs / 2);
-    const waitMs = waitMsOf(state);
+    const waitMs = outageWaitMs(state);
     let expected = 0;
     let heard = 0;
     for (const id of this.#agents) {
@@ -110,16 +122,16 @@ export class RelayedAgents {
       this.#longOutageMs = Math.max(this.#longOutageMs ?? 0, this.#leaderlessMs);
   }
 
-  /** For how long an agent has been silent or unreachable. An election does not restart the latter. */
+  /** Returns how long an agent has been silent or unreachable. An election does not restart the count of the latter. */
   #lostMs(id: NodeId, nowMs: number): number {
     return nowMs - Math.min(this.#reportedMs.get(id) ?? this.#ledMs ?? nowMs, this.#unreachable.of(id) ?? nowMs);
   }
 
   /**
-   * After a restart of the servers, hundreds of agents need longer than a lease to connect. So an agent may be on its way
-   * soon after the leader's start, or while others are still arriving.
+   * Whether an agent may still be reconnecting: soon after this daemon's start, or while other agents are still
+   * arriving. After a restart of the servers, hundreds of agents need longer than a lease to connect.
    */
-  #mayBeOnItsWay(state: ClusterState, id: NodeId, nowMs: number): boolean {
+  #mayBeReconnecting(state: ClusterState, id: NodeId, nowMs: number): boolean {
     if (state.host(id)?.settings.role !== 'agent' || this.#lostMs(id, nowMs) >= 2 * RETURN_MS) return false;
     const isNew = nowMs - (this.startedMs ?? Number.NEGATIVE_INFINITY) < state.hostCount * START_MS;
     // The handshakes of others can delay an agent that has arrived.
@@ -127,12 +139,12 @@ export class RelayedAgents {
   }
 
   #hasTimeLeft(state: ClusterState, id: NodeId, nowMs: number): boolean {
-    return this.#lostMs(id, nowMs) < waitMsOf(state) && isExpectedBack(state.host(id));
+    return this.#lostMs(id, nowMs) < outageWaitMs(state) && isExpectedBack(state.host(id));
   }
 
   /** Whether an agent is still missing after a long outage, and has time left. The log records that for users and later leaders. */
   isInOutage(state: ClusterState, id: NodeId, nowMs: number): boolean {
-    const isRecent = nowMs - (this.#longOutageMs ?? Number.NEGATIVE_INFINITY) < waitMsOf(state);
+    const isRecent = nowMs - (this.#longOutageMs ?? Number.NEGATIVE_INFINITY) < outageWaitMs(state);
     const isAffected = isRecent || state.host(id)?.inOutage === true;
     return isAffected && !this.applied.has(id) && this.#hasTimeLeft(state, id, nowMs);
   }
@@ -140,23 +152,29 @@ export class RelayedAgents {
   /** Whether a host keeps its VMs for now, although it has no lease. */
   isAwaited(state: ClusterState, id: NodeId, nowMs: number): boolean {
     if (this.#outageMs !== undefined && this.#hasTimeLeft(state, id, nowMs)) return true;
-    return this.isInOutage(state, id, nowMs) || this.#mayBeOnItsWay(state, id, nowMs);
+    return this.isInOutage(state, id, nowMs) || this.#mayBeReconnecting(state, id, nowMs);
   }
 
-  /** Whether an outage may still turn out short. Otherwise each agent would need two entries. */
+  /**
+   * Whether the outage is so new that it may still turn out short. Marking agents unreachable now would cost two log
+   * entries for each.
+   */
   #isOutageNew(id: NodeId, nowMs: number): boolean {
     return (
       this.#reportedMs.has(id) && nowMs - (this.#outageMs ?? Number.NEGATIVE_INFINITY) < CONTROL_OPTIONS.lostAfterMs
     );
   }
 
-  /** Whether a command would give up an agent too early. In an outage, agents do count as unreachable. */
+  /**
+   * Whether a command would give up on an agent too early. Once an outage has lasted a while, agents are still marked
+   * unreachable.
+   */
   isTooEarly(state: ClusterState, command: Command, nowMs: number): boolean {
     switch (command.type) {
       case 'hostReachable':
         return (
           !command.reachable &&
-          (this.#isOutageNew(command.hostId, nowMs) || this.#mayBeOnItsWay(state, command.hostId, nowMs))
+          (this.#isOutageNew(command.hostId, nowMs) || this.#mayBeReconnecting(state, command.hostId, nowMs))
         );
       case 'rolloutControl':
         return this.#isFleet && command.step.type === 'skip' && this.isAwaited(state, command.step.hostId, nowMs);
@@ -173,7 +191,7 @@ export class RelayedAgents {
 
   /** Whether a VM that has lost its agent should get no other host yet, because the agents of a fleet are returning. */
   awaitsHost(state: ClusterState, vm: Vm | undefined, nowMs: number): boolean {
-    const gapMs = this.#longOutageMs === undefined ? 0 : Math.min(BOOT_GAP_MS, waitMsOf(state));
+    const gapMs = this.#longOutageMs === undefined ? 0 : Math.min(BOOT_GAP_MS, outageWaitMs(state));
     if (!this.#isFleet || nowMs >= this.#waitsUntilMs + gapMs) return false;
     const host = state.host(vm?.takenFrom?.hostId);
     return host?.reachable === false && isExpectedBack(host);

@@ -25,17 +25,23 @@ import type { Effort } from '../scheduler/effort.ts';
  * full copy.
  */
 export const REPLICA_HOST_GRACE_MS = 300_000;
-/** Time in ms before a host that was too full takes the place of another full one. The log cannot see that it has room. */
+/**
+ * Time in ms before a host that was dropped as full may replace another full host. The log does not show when it has
+ * free space again.
+ */
 export const FULL_HOST_REST_MS = 3_600_000;
 
-/** Room counts only among so many equally good hosts. Otherwise all VMs of a pass would choose the same one. */
+/**
+ * Free space is compared only among this many of the best hosts. Otherwise all VMs of a pass would choose the same
+ * host.
+ */
 const COMPARED = 32;
 
 function isMember({ membership }: Host): boolean {
   return membership !== 'joining' && membership !== 'leaving';
 }
 
-/** A rollout drains a host only for a short time. */
+/** Whether a rollout has taken the host out of service. Such a drain is short. */
 function isInRollout(state: ClusterState, { id }: Host): boolean {
   return [...state.table('rollout').all()].flatMap((rollout) => hostOf(state, rollout, id) ?? []).some(isTaken);
 }
@@ -54,8 +60,8 @@ function isSound(state: ClusterState, vm: Vm, host: Host, wallMs: number): boole
 }
 
 /**
- * New hosts, best first: hosts that were never too full, could run the VM, are in another zone, have an old replica, and
- * have most room.
+ * Ranks the hosts that could take new replicas. In order of priority, the best were never too full, could run the VM,
+ * are in another zone, have an old replica, and have the most free space.
  */
 function candidates(state: ClusterState, vm: Vm, from: Host): Host[] {
   const rounds = replicaRounds(state, vm);
@@ -80,7 +86,7 @@ function candidates(state: ClusterState, vm: Vm, from: Host): Host[] {
   return best.sort((a, b) => b.merit - a.merit || b.free - a.free || a.host.id - b.host.id).map(({ host }) => host);
 }
 
-/** The hosts for the replicas of a VM whose data is on `from`, and why there are too few. */
+/** Chooses the hosts for the replicas of a VM. `problem` says why there are too few. */
 export function chooseReplicaHosts(
   state: ClusterState,
   vm: Vm,
@@ -95,21 +101,21 @@ export function chooseReplicaHosts(
   const sound = current.filter(
     (host) => isSound(state, vm, host, wallMs) && replicaHostProblem(state, vm, host) === undefined,
   );
-  const unable = vmVolumes(vm).map((volume) => poolProblem(state, volume, vm.power === 'running'));
-  const cannot = unable.find(Boolean);
-  const looks = sound.length < count && from !== undefined && cannot === undefined;
+  const poolProblems = vmVolumes(vm).map((volume) => poolProblem(state, volume, vm.power === 'running'));
+  const firstProblem = poolProblems.find(Boolean);
+  const needsSearch = sound.length < count && from !== undefined && firstProblem === undefined;
   const isFull = ({ id }: Host): boolean => fullSinceMs(state, vm, id) !== undefined;
-  const rests = ({ id }: Host): boolean =>
+  const wasRecentlyFull = ({ id }: Host): boolean =>
     vm.replication?.full?.some(({ hostId, atMs }) => hostId === id && Math.abs(wallMs - atMs) < FULL_HOST_REST_MS) ===
     true;
-  if (looks && effort !== undefined) effort.searches -= 1;
-  const others = looks ? candidates(state, vm, from) : [];
-  const fresh = others.filter((host) => !isFull(host) && !rests(host));
-  // A host that is full now comes before one that just was, so that the two do not take turns.
+  if (needsSearch && effort !== undefined) effort.searches -= 1;
+  const others = needsSearch ? candidates(state, vm, from) : [];
+  const fresh = others.filter((host) => !isFull(host) && !wasRecentlyFull(host));
+  // Prefer a host that is full now to one that was recently dropped as full, so that the two do not alternate.
   const ranked = [...sound, ...fresh, ...others.filter(isFull), ...others, ...current];
   const chosen = [...new Set(ranked)].slice(0, count);
   const hostIds = chosen.map(({ id }) => id).sort((a, b) => a - b);
-  if (cannot !== undefined) return { hostIds, problem: clip(cannot, 256) };
+  if (firstProblem !== undefined) return { hostIds, problem: clip(firstProblem, 256) };
   if (hostIds.length === count) return { hostIds };
   const pools = [...new Set(vmVolumes(vm).map(({ pool }) => pool))].join(', ');
   const needs = `it needs ${count} other host${count === 1 ? '' : 's'} with free space in the pool ${pools}`;

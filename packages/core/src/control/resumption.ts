@@ -6,19 +6,26 @@ import type { Decision } from './decision.ts';
 /** Time in ms without a quorum that counts as an outage. An election is shorter. */
 const OUTAGE_MS = 10_000;
 
-function hasPatientVms(state: ClusterState): boolean {
+/** Whether any VM would wait longer for its host after an outage before it fails over to a replica. */
+function hasReplicaWaiters(state: ClusterState): boolean {
   if (!inForce(state, 8) || (state.cluster?.settings.replicaWaitSeconds ?? 0) === 0) return false;
   return [...state.indexes.withVolumes].some((name) => state.vm(name)?.spec.maxLossSeconds !== undefined);
 }
 
 /** The controller. Times are monotonic. */
 export class Resumption {
-  /** A daemon that leads without having seen another leader has started with the rest of the cluster. */
+  /**
+   * Starts as true, because a daemon that becomes leader without having seen another leader has started with the rest
+   * of the cluster.
+   */
   #isDue = true;
-  /** The log's record when this leader asked for a new one. */
+  /**
+   * The cluster's `resumedAtMs` when this leader first proposed the command. A different value means that it was
+   * applied.
+   */
   #asked: { readonly resumedAtMs: number | undefined } | undefined;
 
-  /** Whether the log has yet to learn of an outage. No failover may lose writes before that. */
+  /** Whether an outage has yet to be recorded in the log. Until then, no failover may lose writes. */
   get isDue(): boolean {
     return this.#isDue;
   }
@@ -34,7 +41,7 @@ export class Resumption {
     if (!this.#isDue) return [];
     const { resumedAtMs } = state.cluster ?? {};
     this.#asked ??= { resumedAtMs };
-    if (resumedAtMs === this.#asked.resumedAtMs && hasPatientVms(state))
+    if (resumedAtMs === this.#asked.resumedAtMs && hasReplicaWaiters(state))
       return [{ type: 'command', key: 'clusterResumed', command: { type: 'clusterResumed' } }];
     this.#isDue = false;
     this.clear();

@@ -1,9 +1,9 @@
 /**
- * What a rollout does about VMs: it sends them back to hosts that have rebooted, and notices when they are late. A
- * host gets one VM first, and the others when a guest is ready there.
+ * Handles the VMs of a rollout: moves them back to hosts that have rebooted, and detects VMs that are not ready in
+ * time. A host first gets one VM, and the others once a guest is ready there.
  */
 
-import { loadsWithout, staysPut } from '../machine/move/moving.ts';
+import { loadsWithout, whyMustStay } from '../machine/move/moving.ts';
 import { liveObstacle } from '../machine/move/obstacles.ts';
 import { failingHosts } from '../machine/move/starts.ts';
 import { misfits } from '../machine/placement/fit.ts';
@@ -16,17 +16,17 @@ import type { ClusterState } from '../machine/state/state.ts';
 import { DRAIN_PARALLEL } from '../model/host/drain.ts';
 import type { Host } from '../model/host/host.ts';
 import type { Rollout } from '../model/rollout/rollout.ts';
-import { hasNewSystem, isThrough, type RolloutHost } from '../model/rollout/rollout-host.ts';
+import { hasNewSystem, isHostDone, type RolloutHost } from '../model/rollout/rollout-host.ts';
 import { AFTER_TIMEOUT_SECONDS, WAITS_FOR_VM } from '../model/start-order/start-order.ts';
 import type { Vm } from '../model/vm/vm.ts';
 import { isDisposable } from '../model/volume/vm-data.ts';
 import { isBetterOn, mayMove } from '../scheduler/rebalance.ts';
 
-/** Times on the leader's monotonic clock. Each lasts for as long as every pass asks for it. */
+/** Timers on the leader's monotonic clock. A timer keeps running only while every pass queries its key. */
 export interface Timers {
-  /** Time in ms since the first of the passes that asked for `key`. */
+  /** Returns the time in ms since the timer `key` started, and starts it if necessary. */
   elapsedMs(key: string): number;
-  /** Whether the last pass asked for `key`. */
+  /** Whether the previous pass queried `key`. */
   runs(key: string): boolean;
 }
 
@@ -38,7 +38,10 @@ function hasGuest(state: ClusterState, hostId: number): boolean {
   return [...state.vmsOnHost(hostId)].some((vm) => isServing(state, vm));
 }
 
-/** Nobody can resume the rollout of a follow, which takes its commit back by itself. */
+/**
+ * Returns the hint on resuming or aborting a rollout. It is empty for the rollout of a follow, which nobody can resume
+ * and which rolls its commit back by itself.
+ */
 function advice(state: ClusterState, rollout: Rollout, resumed: string): string {
   const { name } = rollout;
   if (rollout.state !== 'running' || followOf(state, rollout) !== undefined) return '';
@@ -46,7 +49,7 @@ function advice(state: ClusterState, rollout: Rollout, resumed: string): string 
 }
 
 function isLate(state: ClusterState, { name, spec }: Rollout, vm: Vm, timers: Timers): boolean {
-  // A reboot, and a move between hosts that are heard, have separate time limits.
+  // A reboot and a move off a reachable host have their own time limits.
   const host = state.host(vm.assignment?.hostId);
   if (host !== undefined && (isRebooting(state, host.id) || (vm.moving !== undefined && host.reachable))) return false;
   const key = `${name}/${vm.uid}/${vm.assignment?.epoch}`;
@@ -59,7 +62,10 @@ function isLate(state: ClusterState, { name, spec }: Rollout, vm: Vm, timers: Ti
   return isBuilt && timers.elapsedMs(`${key}/built`) > limitMs;
 }
 
-/** The step for VMs that are not ready in time, or that an updated host without a guest could not build. */
+/**
+ * Returns the `overdue` step if VMs are not ready in time, or if a VM failed to move to an updated host that has no
+ * ready guest yet.
+ */
 export function overdueVms(
   state: ClusterState,
   rollout: Rollout,
@@ -82,7 +88,7 @@ export function overdueVms(
   return undefined;
 }
 
-/** The step for a host whose reboot a set has held up for the ready timeout of its VMs, with no end in sight. */
+/** Returns the `overdue` step if a set has blocked a host's reboot for longer than its members' ready timeout. */
 export function overdueReboot(
   state: ClusterState,
   rollout: Rollout,
@@ -92,7 +98,8 @@ export function overdueReboot(
   const host = state.host(one.hostId);
   const blocker = host === undefined || one.mayStop === true ? undefined : rebootBlocker(state, one, host);
   const key = `${rollout.name}/${one.hostId}/held`;
-  // A member that crashes again and again is on its way most of the time.
+  // Keep a running timer even while the set is not stuck, because a member in a crash loop is starting most of the
+  // time.
   if (blocker === undefined || !(blocker.isStuck || timers.runs(key))) return undefined;
   const member = [...state.vmsOnHost(one.hostId)].find(({ memberOf }) => memberOf?.set === blocker.set);
   if (timers.elapsedMs(key) <= (member?.spec.readyTimeoutSeconds ?? 0) * 1000) return undefined;
@@ -100,9 +107,12 @@ export function overdueReboot(
   return { type: 'overdue', vms: [], hostId: one.hostId, message: message.slice(0, 1024) };
 }
 
-/** VMs that could prove a new system: from its host, or else from hosts that will be drained anyway. */
-function firstGuests(state: ClusterState, all: readonly RolloutHost[], one: RolloutHost, own: readonly Vm[]): Vm[] {
-  const open = all.filter((other) => !isThrough(other));
+/**
+ * Returns the VMs that could test a host's new system: its own former VMs, and then those of hosts that will be drained
+ * anyway. Empty once any rebooted host has a ready guest.
+ */
+function testGuests(state: ClusterState, all: readonly RolloutHost[], one: RolloutHost, own: readonly Vm[]): Vm[] {
+  const open = all.filter((other) => !isHostDone(other));
   const isProven = all.some((other) => hasNewSystem(other) && other.way === 'reboot' && hasGuest(state, other.hostId));
   if (!hasNewSystem(one) || isProven || open.length === 0) return [];
   if (one.vms?.some(({ sent }) => sent === true)) return [...own];
@@ -110,7 +120,10 @@ function firstGuests(state: ClusterState, all: readonly RolloutHost[], one: Roll
   return [...own, ...next.flatMap(({ hostId }) => [...state.vmsOnHost(hostId)].sort(byName))];
 }
 
-/** The next VM for a host whose turn is over. `wait`: more may follow. `done`: all is as it will stay. */
+/**
+ * Returns the step that sends the next VM to a host whose turn is over. Otherwise returns `wait` if more VMs may
+ * follow, or `done` if none will.
+ */
 export function nextReturn(
   state: ClusterState,
   rollout: Rollout,
@@ -127,14 +140,14 @@ export function nextReturn(
   if (busy >= (isProven ? DRAIN_PARALLEL : 1)) return 'wait';
   const sent = new Set(one.vms?.flatMap((entry) => (entry.sent === true ? entry.name : [])));
   const own = listed.filter(({ name, assignment }) => !sent.has(name) && assignment?.hostId !== host.id);
-  // A live migration costs no restart, so it needs no gain.
+  // A live migration needs no restart, so the VM returns even if this host is no better.
   const isLive = (vm: Vm): boolean => liveObstacle(state, vm, host) === undefined;
   const better = own.filter((vm) => isLive(vm) || (mayMove(state, vm) && isBetterOn(state, vm, host)));
   let waits = false;
-  for (const vm of [...better, ...(isProven ? [] : firstGuests(state, all, one, own))]) {
+  for (const vm of [...better, ...(isProven ? [] : testGuests(state, all, one, own))]) {
     const { name, uid, assignment } = vm;
     if (assignment === null || vm.moving !== undefined || !isServing(state, vm)) continue;
-    if (staysPut(state, vm, 'rebalance') !== undefined || vm.spec.placement.strategy === 'manual') continue;
+    if (whyMustStay(state, vm, 'rebalance') !== undefined || vm.spec.placement.strategy === 'manual') continue;
     if (!isDisposable(vm) && !isLive(vm)) continue;
     if (misfits(vm, host, loadsWithout(state, vm)).length > 0) continue;
     if (failingHosts(state, vm, 'rebalance').has(host.id)) continue;

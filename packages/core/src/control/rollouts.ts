@@ -1,8 +1,8 @@
 /**
- * Moves rollouts on: gives hosts their turn, a few at a time, and stops when hosts fail. Everything but the timers
+ * Advances rollouts: gives hosts their turn, a few at a time, and pauses when hosts fail. Everything but the timers
  * follows from the state, so a new leader just continues. `apply` checks the limits of each step again.
  *
- * The leader counts soak times and ready timeouts on its monotonic clock. A new leader has seen none of them, so it starts them again.
+ * The leader counts soak times and ready timeouts on its monotonic clock. A new leader restarts them.
  */
 
 import { inTurn } from '../base/in-turn.ts';
@@ -15,17 +15,17 @@ import { nextTurn, whyNotSwitch } from '../machine/rollout/turns.ts';
 import { isSettling } from '../machine/rollout/vms.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Host } from '../model/host/host.ts';
-import { goesOn, isFinished, type Rollout } from '../model/rollout/rollout.ts';
-import { isTaken, isThrough, type RolloutHost } from '../model/rollout/rollout-host.ts';
+import { isFinished, isProceeding, type Rollout } from '../model/rollout/rollout.ts';
+import { isHostDone, isTaken, type RolloutHost } from '../model/rollout/rollout-host.ts';
 import { CONTROL_OPTIONS, type Decision, heard, type LeaderView } from './decision.ts';
 import { drainsTakeTurns, isMoveInFlight, wouldProgress } from './moves.ts';
 import { nextReturn, overdueReboot, overdueVms, type Timers } from './rollout-vms.ts';
 
-/** One host of a rollout, with its member of the cluster. */
-interface Part {
+/** One host in a rollout: `one` is the rollout's record of it, and `host` is the cluster's. */
+interface Participant {
   readonly one: RolloutHost;
   readonly host: Host | undefined;
-  /** Whether it was updated, and has not been well for the soak time yet. */
+  /** Whether it was updated, and has not yet been healthy for the soak time. */
   readonly isSoaking: boolean;
   /** Whether it has been silent for too long since its turn began. */
   readonly isGone: boolean;
@@ -34,47 +34,47 @@ interface Part {
 /** Time in ms that an updated host may be silent, for example while its n3xd restarts, before that is a failure. */
 export const SILENT_MS = 60_000;
 /**
- * Longest time in ms, beyond the time limit of the rollout, until a host that is changing can be heard again. Live, it
- * may have to activate its previous system. With a reboot it restarts twice: into the new system, and back.
+ * Maximum extra time in ms, beyond the rollout's timeout, for which a switching host may be silent. After a live switch
+ * it may have to reactivate its previous system. With a reboot it may restart twice: into the new system, and back.
  */
 export const RETURN_MS = { live: 900_000, reboot: 1_500_000 } as const;
 
 /** Maximum number of hosts that go from their drain to their switch in one pass. For each, `apply` looks at all hosts of the rollout. */
 const DRAINED_PER_PASS = 16;
 
-/** Time in ms that a host may be silent since its turn began. */
-function silenceOf({ spec }: Rollout, one: RolloutHost): number {
+/** Returns the time in ms for which a host may be silent at its current step. */
+function allowedSilenceMs({ spec }: Rollout, one: RolloutHost): number {
   if (!isTaken(one)) return SILENT_MS;
   // A host that is being drained has not changed yet.
   const returnMs = one.step === 'draining' ? 0 : RETURN_MS[one.way ?? 'live'];
   return SILENT_MS + spec.timeoutSeconds * 1000 + returnMs;
 }
 
-/** Voters that the leader does not hear from now, whatever the state says yet. */
+/** Returns the voters that the leader does not hear from now, even if the state still shows them as reachable. */
 function lostVoters(view: LeaderView, nowMs: number): number[] {
   const { voters } = view.confState;
   return voters.filter((id) => !heard(view, id, CONTROL_OPTIONS.backWithinMs, nowMs)).slice(0, 16);
 }
 
-/** Why the rollout needs a user; undefined when it can go on. */
-function whyPause(state: ClusterState, rollout: Rollout, parts: readonly Part[]): string | undefined {
+/** Returns why the rollout must pause for a user; undefined if it can continue. */
+function whyPause(state: ClusterState, rollout: Rollout, parts: readonly Participant[]): string | undefined {
   const gone = parts
     .filter(({ one, isGone }) => isGone && !rollout.accepted.includes(one.hostId))
     .map(({ one }) => one);
   const failures = newFailuresOf(state, rollout);
   if (failures.length + gone.length === 0) return undefined;
   const names = listed([...failures, ...gone].map(({ host }) => host));
-  const wayOut = followOf(state, rollout) === undefined ? ', then resume or abort it' : '';
-  return `${names} failed: see \`n3xctl rollout status ${rollout.name}\`${wayOut}`;
+  const remedy = followOf(state, rollout) === undefined ? ', then resume or abort it' : '';
+  return `${names} failed: see \`n3xctl rollout status ${rollout.name}\`${remedy}`;
 }
 
-/** Whether the rollout can do without this host: it is gone, or it is away and was not changed. */
-function canSkip({ one, host, isGone }: Part, rollout: Rollout, othersAreThrough: boolean): boolean {
-  if (isThrough(one)) return false;
+/** Whether the rollout can skip this host: it is lost, or it is unreachable and was not changed. */
+function canSkip({ one, host, isGone }: Participant, rollout: Rollout, othersAreThrough: boolean): boolean {
+  if (isHostDone(one)) return false;
   if (host === undefined || host.membership === 'lost') return true;
-  // It should have gone back long ago, and nobody has to wait for its report after an abort.
+  // The host should have rolled back long ago, and an aborted rollout need not wait for its report.
   if (isTaken(one) && isGone && rollout.state === 'stopping') return true;
-  // A host that was updated must go back, however long it is away.
+  // A host that must roll back is never skipped, however long it is unreachable.
   const mayWait = one.back === true || (rollout.spec.offline === 'wait' && rollout.state === 'running');
   return !isTaken(one) && !host.reachable && othersAreThrough && !mayWait;
 }
@@ -83,7 +83,7 @@ function canSkip({ one, host, isGone }: Part, rollout: Rollout, othersAreThrough
 interface Situation {
   readonly state: ClusterState;
   readonly rollout: Rollout;
-  readonly parts: readonly Part[];
+  readonly parts: readonly Participant[];
   readonly view: LeaderView;
   readonly lost: readonly number[];
   readonly timers: Timers;
@@ -94,17 +94,20 @@ interface Situation {
 }
 
 /** Whether a draining host may switch, or drops out after an abort. */
-function isDrainOver({ state, rollout, view, lost, areServersSteady }: Situation, { one, host }: Part): boolean {
+function isDrainOver({ state, rollout, view, lost, areServersSteady }: Situation, { one, host }: Participant): boolean {
   if (one.step !== 'draining' || host === undefined) return false;
   if (rollout.state === 'stopping' || (rollout.state === 'returning' && one.back !== true)) return true;
   if (rollout.state === 'paused' || host.drain?.outcome === undefined) return false;
   if (isServer(host) && !areServersSteady) return false;
-  // A drain that was stuck may be about to go on.
+  // A stuck drain may be about to continue, because moves are in flight.
   if (host.drain.outcome === 'stuck' && isMoveInFlight(view)) return false;
   return whyNotSwitch(state, rollout, one, host, lost) === undefined;
 }
 
-/** Ids of the hosts whose drain is over. If drains take turns, `stuck` may be out of date, so each pass confirms one. */
+/**
+ * Returns the ids of the hosts whose drain is over. If a pass cannot examine all drains, a `stuck` outcome may be out
+ * of date, so each pass rechecks one stuck drain.
+ */
 function drainedHosts(situation: Situation): number[] {
   const { state, rollout, parts, view } = situation;
   const over = parts.flatMap((part) => (isDrainOver(situation, part) ? (part.host ?? []) : []));
@@ -118,7 +121,10 @@ function drainedHosts(situation: Situation): number[] {
   return [...sure, ...confirmed].slice(0, DRAINED_PER_PASS).map(({ id }) => id);
 }
 
-/** Sends VMs to the hosts whose turn is over. A host keeps its list through its soak time, for VMs that fit only later. */
+/**
+ * Returns the next step that sends VMs back to hosts whose turn is over. A host keeps its list of VMs until its soak
+ * time ends, because some may fit only later.
+ */
 function nextSettling({ state, rollout, parts }: Situation, all: readonly RolloutHost[]): RolloutControl | undefined {
   for (const { one, host, isSoaking } of parts) {
     const next = isSettling(one) ? nextReturn(state, rollout, all, one, host) : 'wait';
@@ -128,13 +134,16 @@ function nextSettling({ state, rollout, parts }: Situation, all: readonly Rollou
   return undefined;
 }
 
-/** The step for hosts that only their vote or a set holds up, once no other host is under way. */
-function nextForHeld(
+/**
+ * Returns the step for hosts that are blocked only by being the sole voter, or by a set. It waits until no other host
+ * is in progress.
+ */
+function nextForBlocked(
   { state, rollout, parts, timers }: Situation,
   ready: readonly RolloutHost[],
 ): RolloutControl | undefined {
   const emptied = parts.filter(({ one, host }) => one.step === 'draining' && host?.drain?.outcome !== undefined);
-  const isBusy = (part: Part) =>
+  const isBusy = (part: Participant) =>
     part.isSoaking || isSettling(part.one) || (isTaken(part.one) && !emptied.includes(part));
   if (parts.some(isBusy)) return undefined;
   const held = emptied.length > 0 ? emptied.map(({ one }) => one) : ready;
@@ -153,19 +162,19 @@ function nextForHeld(
 function nextControls(situation: Situation): RolloutControl[] {
   const { state, rollout, parts, view, lost, timers } = situation;
   const all = parts.map(({ one }) => one);
-  const away = parts.filter(({ one, host }) => !isTaken(one) && !isThrough(one) && host?.reachable === false);
-  const open = parts.filter(({ one }) => !isThrough(one));
-  const isStill = rollout.state === 'planned' || rollout.state === 'paused';
+  const away = parts.filter(({ one, host }) => !isTaken(one) && !isHostDone(one) && host?.reachable === false);
+  const open = parts.filter(({ one }) => !isHostDone(one));
+  const isOnHold = rollout.state === 'planned' || rollout.state === 'paused';
   const skips = parts
-    .filter((part) => canSkip(part, rollout, !isStill && away.length === open.length))
+    .filter((part) => canSkip(part, rollout, !isOnHold && away.length === open.length))
     .map(({ one }): RolloutControl => ({ type: 'skip', hostId: one.hostId }));
-  if (skips.length > 0 || isStill) return skips;
+  if (skips.length > 0 || isOnHold) return skips;
   const isOver =
     open.length === 0 && parts.every(({ one, isSoaking, isGone }) => !isSoaking && !isGone && one.ill !== true);
-  // After the last host there is nothing to resume.
+  // Do not pause after the last host, because there would be nothing to resume.
   const message = rollout.state === 'running' && !isOver ? whyPause(state, rollout, parts) : undefined;
   if (message !== undefined) return [{ type: 'pause', message }];
-  const aboutVms = goesOn(rollout)
+  const aboutVms = isProceeding(rollout)
     ? (overdueVms(state, rollout, all, timers) ?? nextSettling(situation, all))
     : undefined;
   if (aboutVms !== undefined) return [aboutVms];
@@ -173,17 +182,18 @@ function nextControls(situation: Situation): RolloutControl[] {
   const drained = drainedHosts(situation);
   if (drained.length > 0) return drained.map((hostId) => ({ type: 'drained', hostId, lost: others(hostId) }));
   if (open.length === 0) {
-    const waits = parts.some(({ one, isSoaking }) => isSoaking || (goesOn(rollout) && isSettling(one)));
+    const waits = parts.some(({ one, isSoaking }) => isSoaking || (isProceeding(rollout) && isSettling(one)));
     return waits ? [] : [{ type: 'finish' }];
   }
   if (rollout.state === 'stopping') return [];
-  // The leader changes with the only vote. The soak times were over before that, and need not start again.
+  // Handing over the only vote changes the leader, which restarts the soak timers. They had already run out before the
+  // handover, so ignore them.
   const hasYielded = all.some(({ step, yields }) => step === 'ready' && yields === true);
-  const soaks = ({ host, isSoaking }: Part) => isSoaking && !(hasYielded && host?.reachable === true);
+  const soaks = ({ host, isSoaking }: Participant) => isSoaking && !(hasYielded && host?.reachable === true);
   const soaking = new Set(parts.filter(soaks).map(({ one }) => one.hostId));
   const next = nextTurn(state, rollout, view.selfId, { lost, soaking, serverPauseMs: situation.pauseMs });
   if (!('why' in next)) return [{ type: 'begin', ...next, lost: others(next.hostId) }];
-  const step = inForce(state, 6) ? nextForHeld(situation, next.held ?? []) : undefined;
+  const step = inForce(state, 6) ? nextForBlocked(situation, next.held ?? []) : undefined;
   return step === undefined ? [] : [step];
 }
 
@@ -191,11 +201,11 @@ function keyOf({ name }: Rollout, step: RolloutControl): string {
   return step.type === 'skip' || step.type === 'drained' ? `rollout/${name}/${step.hostId}` : `rollout/${name}`;
 }
 
-/** Moves all rollouts on while this host is leader. */
+/** Advances all rollouts while this host is leader. */
 export class Rollouts {
   /** When each of this leader's timers began. */
   #sinceMs = new Map<string, number>();
-  /** Number of turns that it has given to servers. The state shows a turn only later. */
+  /** Number of turns that this leader has given to servers. The state shows a turn only later. */
   #serverTurns = 0;
   readonly #directHosts: number;
 
@@ -228,7 +238,7 @@ export class Rollouts {
       const { name, createdIndex } = rollout;
       const parts = hostsOf(state, rollout).map((one) => this.#part(state, rollout, one, view, timers, nowMs));
       const situation = { state, rollout, parts, view, lost: lostVoters(view, nowMs), timers };
-      for (const step of nextControls({ ...situation, ...this.#pause(state, timers) })) {
+      for (const step of nextControls({ ...situation, ...this.#serverPause(state, timers) })) {
         const key = keyOf(rollout, step);
         const command = { type: 'rolloutControl', name, createdIndex, step } as const;
         if (view.inFlight.has(key)) continue;
@@ -240,8 +250,11 @@ export class Rollouts {
     return decisions;
   }
 
-  /** Agents return to a server one after the other. If their other server went meanwhile, their VMs would be frozen. */
-  #pause(state: ClusterState, timers: Timers): Pick<Situation, 'pauseMs' | 'areServersSteady'> {
+  /**
+   * Enforces the pause between the turns of two servers. Agents reconnect to a server gradually. If their other server
+   * went down in the meantime, their VMs would be frozen.
+   */
+  #serverPause(state: ClusterState, timers: Timers): Pick<Situation, 'pauseMs' | 'areServersSteady'> {
     const pauseMs = serverPauseMs(state, this.#directHosts);
     if (pauseMs === 0) return { pauseMs, areServersSteady: true };
     const key = `servers ${presentServers(state).map(({ id }) => id)}`;
@@ -256,13 +269,13 @@ export class Rollouts {
     view: LeaderView,
     timers: Timers,
     nowMs: number,
-  ): Part {
+  ): Participant {
     const host = state.host(one.hostId);
     const mayFail = isTaken(one) || one.step === 'updated';
     if (!mayFail || one.back === true || host === undefined) return { one, host, isSoaking: false, isGone: false };
     if (!host.reachable) {
       const awayMs = nowMs - (view.peers.get(host.id)?.unreachableSinceMs ?? nowMs);
-      const isGone = awayMs > silenceOf(rollout, one);
+      const isGone = awayMs > allowedSilenceMs(rollout, one);
       return { one, host, isSoaking: !isGone && !isTaken(one), isGone };
     }
     if (isTaken(one)) return { one, host, isSoaking: false, isGone: false };

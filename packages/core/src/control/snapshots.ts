@@ -1,7 +1,7 @@
 /**
- * The leader's controller of snapshots: it asks for replicas and scheduled snapshots when they are due, deletes what is
- * no longer needed, and lets VMs continue from their replicas. Intervals and ages use the wall clock. They are wishes,
- * and safety does not depend on them.
+ * The leader's controller of snapshots. It requests replicas and scheduled snapshots when they are due, deletes those
+ * that are no longer needed, and fails VMs over to their replicas. A round is one snapshot taken to replicate a VM.
+ * Intervals and ages use the wall clock. They are only targets, and safety does not depend on them.
  */
 
 import type { Command } from '../machine/command.ts';
@@ -9,7 +9,7 @@ import { inForce } from '../machine/in-force.ts';
 import { moveSnapshotStep } from '../machine/snapshot/before-move.ts';
 import { automaticFailover } from '../machine/snapshot/failover.ts';
 import { type OwnedVolume, snapshotsOf, sourcesOf } from '../machine/snapshot/find.ts';
-import { isNeeded, spread } from '../machine/snapshot/keeping.ts';
+import { isNeeded, withWantedHosts } from '../machine/snapshot/keeping.ts';
 import type { AgeOf } from '../machine/snapshot/patience.ts';
 import { dataHostId, isUnchangedSince, replicaPlan } from '../machine/snapshot/replicas.ts';
 import { snapshotProblem } from '../machine/snapshot/request.ts';
@@ -24,18 +24,18 @@ import { SteadyAges } from './steady-ages.ts';
 
 /** Time in ms between the starts of two passes over all VMs and snapshots. */
 const PASS_MS = 500;
-/** Maximum number of VMs, volumes and snapshots that one call looks at. A pass continues in the next call. */
-const LOOKS_PER_CALL = 200;
+/** Maximum number of VMs, volumes and snapshots that one call checks. A pass continues in the next call. */
+const CHECKS_PER_CALL = 200;
 /** A failed snapshot is repeated after its interval, but at most this many ms later. */
 const RETRY_MS = 60_000;
 
-function decide(key: string, command: Command): Decision {
+function commandDecision(key: string, command: Command): Decision {
   return { type: 'command', key, command };
 }
 
-function due(purpose: 'replica' | 'move' | 'schedule', uid: string, last: Snapshot | undefined): Decision {
+function requestSnapshot(purpose: 'replica' | 'move' | 'schedule', uid: string, last: Snapshot | undefined): Decision {
   const after = last === undefined ? 0 : snapshotIndex(last.id);
-  return decide(`snapshotDue/${purpose}/${uid}`, { type: 'snapshotDue', purpose, uid, after });
+  return commandDecision(`snapshotDue/${purpose}/${uid}`, { type: 'snapshotDue', purpose, uid, after });
 }
 
 /** Whether the interval has passed since `last`. A snapshot from the future means that a clock was set back. */
@@ -46,10 +46,10 @@ function isOld(last: Snapshot, everySeconds: number, wallMs: number): boolean {
   return Math.abs(wallMs - last.atMs) >= everyMs;
 }
 
-/** Whether a host is still fetching the last round. A new round would make it begin again. */
+/** Whether a host is still fetching the last round. A new round would make it start over. */
 function isUnderWay(state: ClusterState, last: Snapshot, wallMs: number): boolean {
   if (!sourcesOf(state, last).some(({ reachable }) => reachable)) return false;
-  // A host that cannot fetch gets some time, unless another one has the round and waits for the next.
+  // Wait a while for a host whose fetch fails, unless another host already has this round and waits for the next.
   const isPatient = last.holders.length === 1 && Math.abs(wallMs - last.atMs) < RETRY_MS;
   return last.targets.some(({ hostId, problem }) => {
     const host = state.host(hostId);
@@ -61,7 +61,7 @@ function isUnderWay(state: ClusterState, last: Snapshot, wallMs: number): boolea
 function isRoundDue(state: ClusterState, vm: Vm, last: Snapshot | undefined, everySeconds: number, wallMs: number) {
   if (last === undefined) return true;
   if (isPending(last)) return false;
-  if (isUnderWay(state, last, wallMs) || spread(state, last, state.index) !== last) return false;
+  if (isUnderWay(state, last, wallMs) || withWantedHosts(state, last, state.index) !== last) return false;
   const images = (volumes: readonly { uid: string; pool: string }[]): string =>
     volumes.map(({ uid, pool }) => `${pool}/${uid}`).join();
   if (images(last.parts) !== images(vmVolumes(vm))) return true;
@@ -77,12 +77,12 @@ function planReplicas(state: ClusterState, vm: Vm, wallMs: number, effort: Effor
   const plan = replicaPlan(state, vm);
   const chosen = plan && chooseReplicaHosts(state, vm, plan, wallMs, effort);
   if (chosen?.hostIds.join() !== replication?.hostIds.join() || chosen?.problem !== replication?.problem) {
-    return [decide(`vmReplicate/${uid}`, { type: 'vmReplicate', name, uid, hostIds: [], ...chosen })];
+    return [commandDecision(`vmReplicate/${uid}`, { type: 'vmReplicate', name, uid, hostIds: [], ...chosen })];
   }
   if (plan === undefined || chosen?.hostIds.some((id) => state.host(id)?.reachable === true) !== true) return [];
   const [last] = snapshotsOf(state, first, 'replica');
   const isDue = isRoundDue(state, vm, last, plan.everySeconds, wallMs) && snapshotProblem(state, { vm }) === undefined;
-  return isDue ? [due('replica', first.uid, last)] : [];
+  return isDue ? [requestSnapshot('replica', first.uid, last)] : [];
 }
 
 function planSchedule(state: ClusterState, { volume, vm }: OwnedVolume, wallMs: number): Decision[] {
@@ -98,10 +98,12 @@ function planSchedule(state: ClusterState, { volume, vm }: OwnedVolume, wallMs: 
     if (isPending(last) || !isOld(last, everySeconds, wallMs)) return [];
   }
   const isPossible = kept.length < SNAPSHOTS_MAX && snapshotProblem(state, { vm, volumes: [volume] }) === undefined;
-  return isPossible ? [due('schedule', volume.uid, last)] : [];
+  return isPossible ? [requestSnapshot('schedule', volume.uid, last)] : [];
 }
 
-/** The command with which a VM that has lost its host continues automatically; undefined when it must wait. */
+/**
+ * Returns the command that automatically fails a VM of a lost host over to its replica; undefined if the VM must wait.
+ */
 function ownFailover(state: ClusterState, vm: Vm, wallMs: number, ageOf: AgeOf): Command | undefined {
   const failover = automaticFailover(state, vm, wallMs, ageOf);
   if (failover === undefined || failover.wait !== undefined) return undefined;
@@ -113,71 +115,73 @@ function planVm(state: ClusterState, vm: Vm, wallMs: number, effort: Effort, age
   const moves = first !== undefined && moveSnapshotStep(state, vm) === 'due';
   const failover = ownFailover(state, vm, wallMs, ageOf);
   return [
-    ...(failover === undefined ? [] : [decide(`vmUseReplica/${vm.uid}`, failover)]),
+    ...(failover === undefined ? [] : [commandDecision(`vmUseReplica/${vm.uid}`, failover)]),
     ...planReplicas(state, vm, wallMs, effort),
-    ...(moves ? [due('move', first.uid, snapshotsOf(state, first, 'move')[0])] : []),
+    ...(moves ? [requestSnapshot('move', first.uid, snapshotsOf(state, first, 'move')[0])] : []),
     ...vmVolumes(vm).flatMap((volume) => planSchedule(state, { volume, vm }, wallMs)),
   ];
 }
 
 function planSnapshot(state: ClusterState, snapshot: Snapshot): Decision[] {
   const { id } = snapshot;
-  if (!isNeeded(state, snapshot)) return [decide(`snapshotExpire/${id}`, { type: 'snapshotExpire', id })];
-  if (spread(state, snapshot, state.index) === snapshot) return [];
-  return [decide(`snapshotSpread/${id}`, { type: 'snapshotSpread', id })];
+  if (!isNeeded(state, snapshot)) return [commandDecision(`snapshotExpire/${id}`, { type: 'snapshotExpire', id })];
+  if (withWantedHosts(state, snapshot, state.index) === snapshot) return [];
+  return [commandDecision(`snapshotSpread/${id}`, { type: 'snapshotSpread', id })];
 }
 
-/** One thing to look at. It reads the current state, so it may wait for any time. */
+/**
+ * The check of one snapshot, volume or VM. It reads the current state when it runs, so it may be deferred for any time.
+ */
 type Planner = (state: ClusterState, wallMs: number, effort: Effort, ageOf: AgeOf) => Decision[];
 
-/** Everything to look at, with the VMs that wait for a host last, because looks are taken from the end. */
-function looksOf(state: ClusterState): Planner[] {
-  const looks: Planner[] = [];
+/** Lists the checks of one pass. They are taken from the end, so the VMs that wait for a host are listed last. */
+function checksOf(state: ClusterState): Planner[] {
+  const checks: Planner[] = [];
   for (const { id } of state.table('snapshot').all()) {
-    looks.push((now) => [now.table('snapshot').get(id) ?? []].flat().flatMap((one) => planSnapshot(now, one)));
+    checks.push((now) => [now.table('snapshot').get(id) ?? []].flat().flatMap((one) => planSnapshot(now, one)));
   }
   for (const { uid, protection } of state.table('volume').all()) {
     if (protection === undefined) continue;
-    looks.push((now, wallMs) => {
+    checks.push((now, wallMs) => {
       const volume = now.table('volume').get(uid);
       return volume === undefined ? [] : planSchedule(now, { volume, vm: undefined }, wallMs);
     });
   }
   const names = [...state.indexes.withVolumes].sort();
   for (const name of names.sort((a, b) => Number(state.waiting.has(a)) - Number(state.waiting.has(b)))) {
-    looks.push((now, ...rest) => [now.vm(name) ?? []].flat().flatMap((vm) => planVm(now, vm, ...rest)));
+    checks.push((now, ...rest) => [now.vm(name) ?? []].flat().flatMap((vm) => planVm(now, vm, ...rest)));
   }
-  return looks;
+  return checks;
 }
 
 /** The controller. It remembers how far its pass has come, and since when VMs wait. */
 export class SnapshotControl {
   readonly #ages = new SteadyAges();
-  #looks: Planner[] = [];
+  #checks: Planner[] = [];
   #passMs = Number.NEGATIVE_INFINITY;
 
   /** The next decisions. `nowMs` is monotonic. */
   plan(state: ClusterState, nowMs: number, { wallMs, roomFor }: Pick<LeaderView, 'wallMs' | 'roomFor'>): Decision[] {
     if (!inForce(state, 5)) return [];
-    if (this.#looks.length === 0 && nowMs - this.#passMs >= PASS_MS) {
+    if (this.#checks.length === 0 && nowMs - this.#passMs >= PASS_MS) {
       this.#passMs = nowMs;
-      this.#looks = looksOf(state);
+      this.#checks = checksOf(state);
     }
     const ageOf = this.#ages.at(wallMs, nowMs);
-    // The first VM begins to wait only a lease after the end of an outage.
+    // Start measuring the time since the last outage now. The first VM asks for it only one lease later.
     if (state.cluster?.resumedAtMs !== undefined) ageOf(state.cluster.resumedAtMs);
     const effort = { searches: searchesPerPass(state) };
     const decisions: Decision[] = [];
     const counts = new Map<Command['type'], number>();
     const isFull = (type: Command['type']): boolean =>
       roomFor !== undefined && (counts.get(type) ?? 0) >= roomFor(type);
-    for (let left = LOOKS_PER_CALL; left > 0 && effort.searches > 0; left--) {
-      const found = this.#looks.at(-1)?.(state, wallMs, effort, ageOf);
+    for (let left = CHECKS_PER_CALL; left > 0 && effort.searches > 0; left--) {
+      const found = this.#checks.at(-1)?.(state, wallMs, effort, ageOf);
       if (found === undefined) break;
       const types = found.flatMap((one) => (one.type === 'command' ? one.command.type : []));
       if (types.some(isFull)) break;
       for (const type of types) counts.set(type, (counts.get(type) ?? 0) + 1);
-      this.#looks.pop();
+      this.#checks.pop();
       decisions.unshift(...found);
     }
     return decisions;

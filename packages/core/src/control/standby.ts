@@ -19,7 +19,7 @@ const LOOKS_PER_STEP = 500;
 export class StandbyControl {
   /** Name of the next VM of the pass; undefined between passes. */
   #next: string | undefined;
-  /** Versions of the VMs and hosts when the last pass began. Empty when another pass is needed in any case. */
+  /** The versions of the VM and host tables when the last pass began. Empty to force another pass. */
   #seen = '';
   #stepMs = Number.NEGATIVE_INFINITY;
 
@@ -40,7 +40,7 @@ export class StandbyControl {
     }
     const choices = this.#step(state);
     if (choices.length === 0) return [];
-    // The command may get lost.
+    // Force another pass, because the command may get lost.
     this.#seen = '';
     return [{ type: 'command', key: KEY, command: { type: 'standbyChoose', choices } }];
   }

@@ -1,4 +1,7 @@
-/** Decides from the hashes of one index whose state differs. The leader's own hash counts like any other server's. */
+/**
+ * Compares the hosts' state hashes at one log index, and decides which hosts have diverged. The leader's own hash
+ * counts like that of any other server.
+ */
 import { FINDINGS_MAX, type HostCommand } from '../machine/host/commands.ts';
 import { isCompared, isOutvoted, isServer } from '../machine/host/divergence.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -16,14 +19,20 @@ function majorityOf(hosts: readonly Host[], hashes: Hashes): string | undefined 
   return undefined;
 }
 
-/** The servers decide. A single one needs the support of most hosts that have answered, but they cannot overrule it. */
+/**
+ * Returns the hash of a majority of the servers, if there is one. A single server's hash also needs a majority of the
+ * hosts that answered, but they cannot overrule it.
+ */
 function trustedHash(servers: readonly Host[], answered: readonly Host[], hashes: Hashes): string | undefined {
   const hash = majorityOf(servers, hashes);
   return servers.length > 1 || hash === majorityOf(answered, hashes) ? hash : undefined;
 }
 
-/** The hosts that contradict each other. A host that is known to be wrong casts no doubt on others. */
-function disputing(hosts: readonly Host[], hashes: Hashes): Host[] {
+/**
+ * Returns all credible hosts if their hashes disagree, and otherwise none. A host that is already known to have
+ * diverged is not credible.
+ */
+function disagreeingHosts(hosts: readonly Host[], hashes: Hashes): Host[] {
   const credible = hosts.filter((host) => !isOutvoted(host));
   return new Set(credible.map(({ id }) => hashes.get(id))).size > 1 ? credible : [];
 }
@@ -32,7 +41,10 @@ function idsOf(hosts: readonly Host[], max: number): NodeId[] {
   return hosts.slice(0, max).map(({ id }) => id);
 }
 
-/** What the log must learn from the hashes at `index`; undefined if nothing. A host without a hash is neither named nor cleared. */
+/**
+ * Returns the command that records new findings from the hashes at `index`; undefined if there are none. Its witnesses
+ * are servers with the trusted hash. A host without a hash is neither reported nor cleared.
+ */
 export function compareStates(
   state: ClusterState,
   index: LogIndex,
@@ -47,7 +59,7 @@ export function compareStates(
   const agreeing = answered.filter(({ id }) => hashes.get(id) === trusted);
   const differing =
     trusted === undefined
-      ? disputing(servers.length > 1 ? answered.filter(isServer) : answered, hashes)
+      ? disagreeingHosts(servers.length > 1 ? answered.filter(isServer) : answered, hashes)
       : answered.filter(({ id }) => hashes.get(id) !== trusted);
   const witnessIds = idsOf(agreeing.filter(isServer), WITNESSES_MAX);
   const isNews = ({ divergence }: Host): boolean =>

@@ -1,15 +1,18 @@
-/** Ages that a step of the wall clock does not change. A host without a hardware clock makes such a step soon after its boot. */
+/**
+ * Measures the ages of wall-clock timestamps so that a jump of the wall clock does not change them. A host without a
+ * hardware clock makes such a jump soon after it boots.
+ */
 import { type AgeOf, wallAge } from '../machine/snapshot/patience.ts';
 
-/** Time in ms after which a stamp is forgotten. No wait is that long. */
+/** Time in ms after which a timestamp is forgotten. No wait is that long. */
 const KEPT_MS = 86_400_000;
 
-/** Reads the age of each stamp from the wall clock once, and counts on with the monotonic clock. */
+/** Reads the age of each timestamp from the wall clock once, and then advances it with the monotonic clock. */
 export class SteadyAges {
-  /** By stamp, the oldest sighting first. */
+  /** Keyed by timestamp, in the order in which they were first seen. */
   readonly #seen = new Map<number, { readonly ageMs: number; readonly atMs: number }>();
 
-  /** The ages at this moment. `nowMs` is monotonic. */
+  /** Returns a function that gives a timestamp's age at this moment. `nowMs` is monotonic. */
   at(wallMs: number, nowMs: number): AgeOf {
     for (const [stampMs, { atMs }] of this.#seen) {
       if (nowMs - atMs < KEPT_MS) break;

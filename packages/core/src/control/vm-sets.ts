@@ -11,8 +11,8 @@ import { templateRevision, type VmSet } from '../model/set/vm-set.ts';
 import type { Decision } from './decision.ts';
 
 /**
- * The next steps of one set. It does not keep asking for a member that `apply` would refuse. Places
- * are independent of each other and may be filled together; updates happen one at a time.
+ * Returns the next steps of one set. It does not keep requesting a member that `apply` would refuse. Missing members
+ * are independent, and may be created together. Updates happen one at a time.
  */
 export function nextSteps(state: ClusterState, set: VmSet): SetStep[] {
   const progress = setProgress(state, set);

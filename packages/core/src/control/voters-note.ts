@@ -7,13 +7,13 @@ import type { Host } from '../model/host/host.ts';
 /** Maximum number of hosts named in one note. */
 const SHOWN = 4;
 
-/** The names of the first hosts, and the number of the others. */
+/** Lists the names of the first few hosts, followed by the number of the others. */
 export function hostNames(hosts: readonly Pick<Host, 'name'>[]): string {
   const names = hosts.map(({ name }) => name);
   return firstFew(names, SHOWN);
 }
 
-function is(hosts: readonly Host[]): string {
+function isOrAre(hosts: readonly Host[]): string {
   return hosts.length === 1 ? 'is' : 'are';
 }
 
@@ -29,14 +29,15 @@ export function votersNote(state: ClusterState): string | undefined {
   const silent = voters.filter(({ reachable }) => !reachable);
   if (voters.length >= settings.voters && silent.length === 0) return undefined;
   const spare = hosts.filter(({ membership, settings: { role } }) => membership !== 'voter' && role !== 'agent');
-  const here = spare.filter(({ reachable }) => reachable);
+  const reachableSpare = spare.filter(({ reachable }) => reachable);
   const agents = hosts.filter(({ membership, settings: { role } }) => membership !== 'voter' && role === 'agent');
   const [agent] = agents;
   const letAgent =
     agent === undefined ? '' : `, or let ${agent.name} vote with \`n3xctl host set ${agent.name} --role auto\``;
   if (silent.length > 0) {
-    const what = `${hostNames(silent)} ${is(silent)} unreachable`;
-    if (here.length > 0) return `${what}: ${hostNames(here)} can take over after ${settings.replaceAfterSeconds} s`;
+    const what = `${hostNames(silent)} ${isOrAre(silent)} unreachable`;
+    if (reachableSpare.length > 0)
+      return `${what}: ${hostNames(reachableSpare)} can take over after ${settings.replaceAfterSeconds} s`;
     return `${what}, and no other host may vote: bring ${silent.length === 1 ? 'it' : 'them'} back, or join another${letAgent}`;
   }
   // A new host would copy a state that may be wrong.

@@ -14,9 +14,11 @@ export interface Contender {
   /** Whether its role is `server`. */
   readonly preferred: boolean;
   readonly votes: boolean;
-  /** False for a voter that was given up. Hosts without a vote are contenders only if they are alive. */
+  /**
+   * False for a voter that has been silent for too long. Hosts without a vote are contenders only if they are alive.
+   */
   readonly alive: boolean;
-  /** Whether it is reachable now and has what is committed. */
+  /** Whether it is reachable now and has the committed entries. */
   readonly well: boolean;
   /** False for a host that was lost and has not been back for long enough to get a vote. */
   readonly steady: boolean;
@@ -57,18 +59,18 @@ function zoneCount(chosen: readonly Contender[], zone: string): number {
   return chosen.filter((other) => other.zone === zone).length;
 }
 
-/** Compares two lists of marks. The first difference decides; higher is better. */
+/** Whether the scores `a` beat the scores `b`. The first difference decides, and higher is better. */
 function better(a: readonly number[], b: readonly number[]): boolean {
-  for (const [at, mark] of a.entries()) {
+  for (const [at, score] of a.entries()) {
     const other = b[at] ?? 0;
-    if (mark !== other) return mark > other;
+    if (score !== other) return score > other;
   }
   return false;
 }
 
-function bestOf(list: readonly Contender[], marks: (one: Contender) => readonly number[]): Contender | undefined {
+function bestOf(list: readonly Contender[], scoresOf: (one: Contender) => readonly number[]): Contender | undefined {
   let best: Contender | undefined;
-  for (const one of list) if (best === undefined || better(marks(one), marks(best))) best = one;
+  for (const one of list) if (best === undefined || better(scoresOf(one), scoresOf(best))) best = one;
   return best;
 }
 
@@ -87,7 +89,7 @@ function mostDispensable(chosen: readonly Contender[]): Contender | undefined {
 }
 
 /** The contender that helps the group most: steady, preferred, in the emptiest zone, with the lowest id. */
-function mostWelcome(list: readonly Contender[], chosen: readonly Contender[]): Contender | undefined {
+function bestNewVoter(list: readonly Contender[], chosen: readonly Contender[]): Contender | undefined {
   return bestOf(list, ({ steady, preferred, zone, id }) => [
     steady ? 1 : 0,
     preferred ? 1 : 0,
@@ -116,7 +118,7 @@ export function chooseVoters(contenders: readonly Contender[], wanted: number, p
     chosen = chosen.filter((one) => one !== out);
   }
   while (chosen.length < size) {
-    const next = mostWelcome(spare, chosen) ?? mostWelcome(dead, chosen);
+    const next = bestNewVoter(spare, chosen) ?? bestNewVoter(dead, chosen);
     if (next === undefined) break;
     chosen.push(next);
     spare = spare.filter((one) => one !== next);
@@ -136,8 +138,9 @@ function compareSets(a: readonly Contender[], b: readonly Contender[]): number {
 }
 
 /**
- * The best exchange of one voter for a host without a vote; undefined when no exchange improves the voters. Repeating
- * it reaches the best possible set, because with these two marks every other set can be improved by a single exchange.
+ * Returns the best exchange of one voter for a host without a vote; undefined if no exchange improves the voters.
+ * Repeating it reaches the best possible set, because under these two criteria every other set can be improved by a
+ * single exchange.
  */
 export function bestExchange(
   voters: readonly Contender[],
@@ -146,7 +149,7 @@ export function bestExchange(
   if (spare.length === 0) return undefined;
   let best: { out: Contender; in: Contender } | undefined;
   let bestSet = voters;
-  // With this order, the first of equally good exchanges is the right one.
+  // Among equally good exchanges the first wins, so this order breaks ties: keep the leader, and prefer low ids.
   const outs = [...voters].sort((a, b) => Number(a.leads) - Number(b.leads) || b.id - a.id);
   const ins = [...spare].sort((a, b) => a.id - b.id);
   for (const out of outs) {

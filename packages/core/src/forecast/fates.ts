@@ -1,4 +1,7 @@
-/** Says what has become of a VM after an event, why, and what would help. */
+/**
+ * Determines the fate of a VM in a forecast: what becomes of it when a host dies or is drained, why, and what would
+ * help.
+ */
 
 import type { VmFate } from '../api/forecast-routes.ts';
 import { findProject } from '../machine/project/find.ts';
@@ -31,7 +34,7 @@ function pinned(host: string): Why {
   return { reason: 'Pinned', message: `may run on ${host} only`, remedy: 'create it without --host' };
 }
 
-function hasData(vm: Vm, host: string): Why {
+function whyHasData(vm: Vm, host: string): Why {
   const places = bindingPlaces(vm);
   const [first] = places;
   const advice =
@@ -45,8 +48,11 @@ function hasData(vm: Vm, host: string): Why {
   };
 }
 
-/** Why a VM with a replica does not continue from it automatically. Undefined when it has none. */
-function hasReplica(state: ClusterState, vm: Vm, from: string): Why | undefined {
+/**
+ * Explains why a VM with a replica does not fail over to it automatically. Returns undefined if the VM has no replica,
+ * or has data that binds it to its host.
+ */
+function whyReplicaUnused(state: ClusterState, vm: Vm, from: string): Why | undefined {
   const replica = newestReplica(state, vm);
   if (replica === undefined || bindingPlaces(vm).length > 0) return undefined;
   const holders = replica.hosts.map(({ name }) => name).join(', ');
@@ -71,7 +77,7 @@ function hasReplica(state: ClusterState, vm: Vm, from: string): Why | undefined 
   };
 }
 
-/** What a VM starts with after its host has died. */
+/** Describes the data that a VM starts with after its host has died. */
 function dataAfterLoss(vm: Vm): string {
   const { maxLossSeconds } = vm.spec;
   if (vmVolumes(vm).every(({ created, mirror }) => created && mirror !== undefined)) return 'keeps its mirrored data';
@@ -80,8 +86,8 @@ function dataAfterLoss(vm: Vm): string {
 }
 
 /** Why a VM does not leave its dead host. */
-function boundTo(vm: Vm, host: string): Why {
-  if (!mayLoseData(vm)) return hasData(vm, host);
+function whyBound(vm: Vm, host: string): Why {
+  if (!mayLoseData(vm)) return whyHasData(vm, host);
   if (vm.spec.placement.host !== undefined) return pinned(host);
   return {
     reason: 'Stays',
@@ -91,7 +97,7 @@ function boundTo(vm: Vm, host: string): Why {
 }
 
 /** Why a VM does not leave a host that is drained. */
-function stuckOn(state: ClusterState, vm: Vm, host: Host): Why {
+function whyStuck(state: ClusterState, vm: Vm, host: Host): Why {
   const goal = relocate(state, vm, 'drain');
   const remedy = `move it yourself: n3xctl vm migrate ${vm.name}`;
   if (goal.type !== 'stuck') {
@@ -102,7 +108,7 @@ function stuckOn(state: ClusterState, vm: Vm, host: Host): Why {
       remedy,
     };
   }
-  if (goal.reason === 'HasData') return hasData(vm, host.name);
+  if (goal.reason === 'HasData') return whyHasData(vm, host.name);
   if (goal.reason === 'Pinned') return pinned(host.name);
   if (goal.reason === 'Manual') return byHand(`migrate ${vm.name} --to`);
   if (goal.reason === 'Stays') return { reason: 'Stays', message: goal.message, remedy };
@@ -112,16 +118,16 @@ function stuckOn(state: ClusterState, vm: Vm, host: Host): Why {
 }
 
 /** Why a VM has no host. */
-function pending(state: ClusterState, vm: Vm, from: string): Why {
+function whyPending(state: ClusterState, vm: Vm, from: string): Why {
   const { placement } = vm.spec;
   if (placement.host !== undefined) return pinned(placement.host);
   const strategy = strategyOf(state.cluster, findProject(state, projectOf(vm.name)), placement);
   if (strategy === 'manual') return byHand(`place ${vm.name} --host`);
-  // With the dead host in the list, every remedy would be to bring it back.
+  // Consider only reachable hosts. With the dead host in the list, every remedy would be to bring it back.
   const alive = [...state.hosts()].filter(({ reachable }) => reachable);
   const why = explainUnplaceable(vm, alive, state.indexes);
   return why?.reason === 'WaitsForData'
-    ? hasData(vm, from)
+    ? whyHasData(vm, from)
     : noRoom(why?.parts?.cause ?? 'fits on no other host', why?.parts?.remedy);
 }
 
@@ -131,13 +137,14 @@ export function fateOf(state: ClusterState, vm: Vm, from: string, preemptedFor?:
   const fate = { name: vm.name, from, to: null };
   const preempted = { reason: 'Preempted', message: `is preempted for ${preemptedFor}` } as const;
   if (host === undefined) {
-    const why = hasReplica(state, vm, from) ?? pending(state, vm, from);
+    const why = whyReplicaUnused(state, vm, from) ?? whyPending(state, vm, from);
     return { ...fate, outcome: 'down', ...why, ...(preemptedFor === undefined ? {} : preempted) };
   }
-  if (!host.reachable) return { ...fate, outcome: 'down', ...(hasReplica(state, vm, from) ?? boundTo(vm, from)) };
+  if (!host.reachable)
+    return { ...fate, outcome: 'down', ...(whyReplicaUnused(state, vm, from) ?? whyBound(vm, from)) };
   const moves = { ...fate, outcome: 'moves', to: host.name, reason: '', remedy: '' } as const;
   if (preemptedFor !== undefined) return { ...moves, ...preempted };
-  if (host.name === from) return { ...fate, outcome: 'stays', ...stuckOn(state, vm, host) };
+  if (host.name === from) return { ...fate, outcome: 'stays', ...whyStuck(state, vm, host) };
   const isLive = vm.arrival?.epoch === vm.assignment?.epoch;
   if (state.hostByName(from)?.reachable !== false) return { ...moves, message: '', ...(isLive && { isLive }) };
   const message = vmVolumes(vm).length > 0 ? dataAfterLoss(vm) : '';
@@ -151,5 +158,5 @@ export function fateWithoutQuorum(vm: Vm, from: string): VmFate {
     message: 'needs a lease, and no leader can grant one',
     remedy: 'keep at least three voters reachable, and one more than a majority',
   };
-  return { name: vm.name, from, to: null, outcome: 'down', ...(isFenced(vm.spec) ? why : boundTo(vm, from)) };
+  return { name: vm.name, from, to: null, outcome: 'down', ...(isFenced(vm.spec) ? why : whyBound(vm, from)) };
 }

@@ -1,4 +1,4 @@
-/** What would happen if a host died or were drained now. */
+/** Forecasts what would happen if a host died or were drained now, by simulating the event on a copy of the state. */
 import type { HostEvent, HostForecast, VmFate } from '../api/forecast-routes.ts';
 import type { Steps } from '../base/steps.ts';
 import { coldNote } from '../machine/move/obstacles.ts';
@@ -13,7 +13,7 @@ import { Sandbox, type Snapshot } from './sandbox.ts';
 /** A forecast with the VMs of all projects. `views.ts` makes answers from it. */
 export type Forecast = Pick<HostForecast, 'host' | 'event' | 'quorum' | 'vms' | 'hosts' | 'tight'>;
 
-/** A host is tight from this share of its processors or its memory. */
+/** A host counts as tight (nearly full) from this fraction of its processors or its memory. */
 const TIGHT = 0.9;
 
 /** Whether the VM is meant to run. */
@@ -22,7 +22,7 @@ export function shouldRun(vm: Vm): boolean {
 }
 
 /** Whether a forecast counts an affected VM. A stopped one counts only if it blocks a drain. */
-export function matters(after: ClusterState, vm: Vm): boolean {
+export function countsInForecast(after: ClusterState, vm: Vm): boolean {
   const host = after.host(vm.assignment?.hostId);
   return shouldRun(vm) || (!vm.deleting && host?.reachable === true && isDraining(host.drain));
 }
@@ -50,7 +50,10 @@ function tightHost({ name, used, capacity }: Forecast['hosts'][number]): string[
   return parts.length === 0 ? [] : [`${name} has allocated ${parts.join(' and ')}`];
 }
 
-/** The hosts that have taken these VMs, and what is tight in `state`. */
+/**
+ * Returns the load of the hosts that have taken these VMs, and notes on where capacity or the quorum is tight in
+ * `state`.
+ */
 export function afterwards(state: ClusterState, vms: readonly Pick<VmFate, 'to'>[]): Pick<Forecast, 'hosts' | 'tight'> {
   const targets = new Set(vms.map(({ to }) => to));
   const hosts = [...state.hosts()]
@@ -62,7 +65,10 @@ export function afterwards(state: ClusterState, vms: readonly Pick<VmFate, 'to'>
   return { hosts, tight: [...tightVoters(state, quorumWithout(state, undefined)), ...hosts.flatMap(tightHost)] };
 }
 
-/** Without a quorum no lease is renewed. So VMs stop on the other hosts too. */
+/**
+ * Returns the fates of VMs when the quorum is lost. No lease is renewed then, so fenced VMs stop on the other hosts
+ * too.
+ */
 function* fatesWithoutQuorum(state: ClusterState, dead: Host | undefined): Steps<VmFate[]> {
   const fates: VmFate[] = [];
   for (const vm of state.vms()) {
@@ -94,11 +100,11 @@ function* forecastIn(sandbox: Sandbox, host: Host, event: HostEvent): Steps<Fore
     const { name, assignment } = before;
     const vm = state.vm(name);
     const from = state.host(assignment?.hostId);
-    if (vm && from && matters(state, vm)) {
+    if (vm && from && countsInForecast(state, vm)) {
       const fate = fateOf(state, vm, from.name, play.preempted.get(name));
       vms.push(event === 'drains' ? withColdNote(state, before, fate) : fate);
     }
-    // The reason for a VM that has not moved may need a look at each host.
+    // Yield after each VM that has not moved, because finding the reason may examine every host.
     if (vms.at(-1)?.outcome !== 'moves' || sandbox.isStep()) yield;
   }
   return { ...about, vms, ...afterwards(state, vms) };
@@ -116,7 +122,7 @@ export function* forecastDeaths(snapshot: Snapshot): Steps<Forecast[]> {
   const hosts = [...state.hosts()].filter(({ reachable, membership }) => reachable && membership !== 'lost');
   const vmsOn = ({ id }: Host): number => state.indexes.onHost(id).size;
   const forecasts = new Map<Host, Forecast>();
-  // Nothing is taken back after the last host, so that is the fullest.
+  // The fullest host goes last, because the sandbox need not be reset after it.
   for (const host of hosts.toSorted((a, b) => vmsOn(a) - vmsOn(b))) {
     yield* sandbox.reset();
     forecasts.set(host, yield* forecastIn(sandbox, host, 'dies'));

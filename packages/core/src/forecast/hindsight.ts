@@ -22,7 +22,10 @@ export interface Loss {
   readonly event: ClusterEvent;
 }
 
-/** The losses that begin in these changes. With a short lease, VMs fail over before their host is unreachable. */
+/**
+ * Yields the host losses that begin in these changes. A failover counts too, because with a short lease VMs fail over
+ * before their host is marked unreachable.
+ */
 export function* lossesIn(state: ClusterState, changes: readonly ObjectChange[]): Generator<Loss> {
   let fromId = 0;
   for (const { object: event, before } of changes) {
@@ -34,7 +37,7 @@ export function* lossesIn(state: ClusterState, changes: readonly ObjectChange[])
   }
 }
 
-/** The state just before the loss. `changes` are the last ones of `state`, and include the loss. */
+/** Reconstructs the state just before the loss. `changes` are the latest changes of `state`, and include the loss. */
 export function snapshotBefore(state: ClusterState, changes: readonly ObjectChange[], { event }: Loss): Snapshot {
   const objects = new Map(snapshotOf(state, event.atMs).objects.map((object) => [recordKey(object), object]));
   for (const { index, kind, object, before } of changes.toReversed()) {
@@ -45,7 +48,7 @@ export function snapshotBefore(state: ClusterState, changes: readonly ObjectChan
   return { index: event.index - 1, atMs: event.atMs, objects: [...objects.values()] };
 }
 
-/** What has become of a VM. */
+/** What has actually become of a VM. */
 interface Fact {
   /** The host on which it is ready. */
   readonly on: string | null;
@@ -53,7 +56,10 @@ interface Fact {
   readonly isFinal: boolean;
 }
 
-/** Undefined for a VM that tests nothing: a user has stopped or deleted it, or its host came back in time. */
+/**
+ * Returns a VM's actual outcome. Returns undefined if it cannot be compared with the forecast: a user has stopped or
+ * deleted the VM, or its host came back in time.
+ */
 function factOf(state: ClusterState, { name }: VmFate, { host: lost, event }: Loss): Fact | undefined {
   const vm = state.vm(name);
   if (vm === undefined || !shouldRun(vm)) return undefined;
@@ -92,14 +98,14 @@ export function hindsight(
     held: to === on,
     message: clip(`forecast: ${to === null ? `down (${reason})` : `runs on ${to}`}; in fact: ${text}`, 256),
   }));
-  const said = pairs.filter(({ to }) => to !== null);
-  const did = pairs.filter(({ on }) => on !== null);
-  const exact = did.filter(({ to, on }) => to === on);
+  const expectedToRun = pairs.filter(({ to }) => to !== null);
+  const running = pairs.filter(({ on }) => on !== null);
+  const exact = running.filter(({ to, on }) => to === on);
   const note: HostCommand<'hostForecastNote'> = {
     type: 'hostForecastNote',
     name: loss.host.name,
     held: vms.every(({ held }) => held),
-    message: `forecast from index ${loss.event.index - 1}: ${said.length} of ${vmCount(pairs.length)} would run again; in fact: ${did.length}, with ${exact.length} on the forecast host`,
+    message: `forecast from index ${loss.event.index - 1}: ${expectedToRun.length} of ${vmCount(pairs.length)} would run again; in fact: ${running.length}, with ${exact.length} on the forecast host`,
     vms: vms.sort((a, b) => Number(a.held) - Number(b.held)).slice(0, COMPARED_MAX),
   };
   return { note, isFinal: pairs.every(({ isFinal }) => isFinal) };

@@ -1,6 +1,6 @@
 /**
- * Plays the death or the drain of a host in a sandbox. The leader's own controllers decide. The other hosts do their
- * part immediately, and never fail.
+ * Simulates the death or the drain of a host in a sandbox. The leader's real controllers make the decisions. The other
+ * hosts do their part immediately, and never fail.
  */
 
 import type { Steps } from '../base/steps.ts';
@@ -23,7 +23,10 @@ import { isFenced, type Vm, vmVolumes } from '../model/vm/vm.ts';
 import { SCHEDULE_LIMITS, scheduleInSteps } from '../scheduler/schedule.ts';
 import { SANDBOX_TERM, type Sandbox } from './sandbox.ts';
 
-/** A pass of the scheduler ranks the hosts for its VMs in one step, so it must be short. Reasons are only needed at the end. */
+/**
+ * Keeps scheduler passes short, because a pass ranks the hosts for all its VMs without yielding. Explanations are only
+ * needed at the end.
+ */
 const LIMITS = { ...SCHEDULE_LIMITS, assignments: 128, explanations: 0 };
 /** Maximum number of rounds for each VM of the cluster. A move takes four. */
 const ROUNDS_PER_VM = 8;
@@ -43,7 +46,7 @@ function nextReport(state: ClusterState, vm: Vm): Command | undefined {
   return { type: 'vmMoveCopied', ...target, volumes: vmVolumes(vm).map(({ uid, writer }) => ({ uid, epoch: writer })) };
 }
 
-/** The report that a VM is ready, if it is on its way to that. */
+/** Returns the report that a VM is ready, if the VM is arriving, building or starting. */
 function readyReport(vm: Vm): Command | undefined {
   const { name, uid, assignment, status } = vm;
   if (assignment && isArriving(vm))
@@ -60,11 +63,11 @@ function awaitedReports(state: ClusterState, vm: Vm): Command[] {
   const ends = pending.map(
     ({ id, hostId }): Command => ({ type: 'snapshotFailed', hostId, id, failure: 'a forecast' }),
   );
-  return ends.concat(readyReport(vm) ?? [], openings(state, vm));
+  return ends.concat(readyReport(vm) ?? [], mirrorOpenReports(state, vm));
 }
 
-/** The reports with which the target of a stream opens the mirrors of its VM. */
-function openings(state: ClusterState, vm: Vm): Command[] {
+/** Returns the reports with which the target host of a live migration opens the VM's mirrors. */
+function mirrorOpenReports(state: ClusterState, vm: Vm): Command[] {
   const { targetId: hostId, index: epoch = 0 } = streamOf(vm) ?? {};
   if (hostId === undefined) return [];
   const mirrors = vmVolumes(vm).flatMap(({ mirror }) => state.table('mirror').get(mirror?.name) ?? []);
@@ -78,7 +81,7 @@ function openings(state: ClusterState, vm: Vm): Command[] {
   }));
 }
 
-/** Names of all members of the sets that have one on this host. */
+/** Returns the names of all members of the sets that have a member on this host. */
 function membersAround(state: ClusterState, hostId: number): string[] {
   const sets = new Set([...state.vmsOnHost(hostId)].flatMap(({ memberOf }) => memberOf?.set ?? []));
   return [...sets].flatMap((set) =>
@@ -86,9 +89,9 @@ function membersAround(state: ClusterState, hostId: number): string[] {
   );
 }
 
-/** One event in a sandbox. */
+/** Simulates one event, the death or the drain of a host, in a sandbox. */
 export class Play {
-  /** For each preempted VM, the VM that took its room. */
+  /** For each preempted VM, the VM that it was preempted for. */
   readonly preempted = new Map<string, string>();
   readonly #sandbox: Sandbox;
   readonly #host: Host;
@@ -105,7 +108,7 @@ export class Play {
     sandbox.apply({ type: 'hostReachable', hostId, reachable: false });
     if (restarting) sandbox.apply({ type: 'hostRestartOver', hostId, index: restarting.index, cause: 'overdue' });
     const fenced = [...sandbox.state.vmsOnHost(hostId)].filter(({ spec }) => isFenced(spec));
-    // A VM with a longer grace period gets only the room that the others have left.
+    // Fail VMs over in the order of their grace periods. Later VMs get only the capacity that earlier ones have left.
     const graceOf = (vm: Vm) => graceSecondsOf(sandbox.state, vm, this.#host);
     for (const grace of [...new Set(fenced.map(graceOf))].sort((a, b) => a - b)) {
       const lost = fenced.filter((vm) => graceOf(vm) === grace);
@@ -120,7 +123,7 @@ export class Play {
       const thenMs = sandbox.atMs + fencedMs + grace * 1000;
       const replicated = lost.filter(({ spec }) => spec.maxLossSeconds !== undefined);
       for (const vm of replicated.flatMap(({ name }) => sandbox.state.vm(name) ?? []).reverse()) {
-        // The sandbox has taken the VM without any delay.
+        // Ignore the recorded end of the lease, because the sandbox has failed the VM over without any delay.
         const { leaseEndedAtMs: _, ...running } = vm;
         const snapshot = automaticFailover(sandbox.state, running, thenMs)?.snapshot;
         yield* this.#apply(snapshot === undefined ? [] : [{ type: 'vmUseReplica', name: vm.name, snapshot }]);
@@ -150,7 +153,7 @@ export class Play {
       yield* this.#apply(yield* scheduleInSteps(state, LIMITS));
       const moves = planMoves(state, { selfId, wallMs: atMs + idle * TURN_MS, inFlight: new Set() });
       yield* this.#apply(moves.flatMap((decision) => (decision.type === 'command' ? decision.command : [])));
-      // Hosts are slower than the leader.
+      // Hosts report only in rounds in which the leader has changed nothing, because they are slower than the leader.
       if (state.table('vm').version === version) {
         const vms = [...state.indexes.moving].flatMap((name) => state.vm(name) ?? []);
         yield* this.#apply(vms.flatMap((vm) => awaitedReports(state, vm)));

@@ -1,9 +1,9 @@
-/** A private copy of the state. A forecast applies real commands to it, and takes them back afterwards. */
+/** A private copy of the state. A forecast applies real commands to it, and undoes them afterwards. */
 import { assert } from '../base/assert.ts';
 import { type Steps, stride } from '../base/steps.ts';
 import { rehearse } from '../machine/apply.ts';
 import type { Command } from '../machine/command.ts';
-import { exclusives } from '../machine/state/occupancy.ts';
+import { exclusiveKeys } from '../machine/state/occupancy.ts';
 import { type RecordObject, recordKey } from '../machine/state/record-codec.ts';
 import { ClusterState } from '../machine/state/state.ts';
 import type { Vm } from '../model/vm/vm.ts';
@@ -45,7 +45,7 @@ export const SANDBOX_TERM = 1;
 export class Sandbox {
   readonly state = new ClusterState({ events: 1, requests: 1 });
   readonly atMs: number;
-  /** Call it after each small change or look. When it returns true, a step is over. */
+  /** Call it after each small piece of work, and yield when it returns true. */
   readonly isStep = stride(4);
   readonly #original = new Map<string, RecordObject>();
   readonly #changed = new Map<string, RecordObject | null>();
@@ -82,12 +82,13 @@ export class Sandbox {
     }
   }
 
-  /** Takes all commands back. This is much cheaper than another copy. */
+  /** Undoes all commands. This is much cheaper than another copy. */
   *reset(): Steps<void> {
-    // Changed VMs with ports or devices go first, because one may hold what another gets back.
+    // First delete new objects and changed VMs with ports or devices, because one of them may hold what another VM gets
+    // back.
     for (const [key, object] of this.#changed) {
       if (object === null) continue;
-      if (this.#original.has(key) && (object.kind !== 'vm' || exclusives(object).length === 0)) continue;
+      if (this.#original.has(key) && (object.kind !== 'vm' || exclusiveKeys(object).length === 0)) continue;
       this.state.delete(object);
       if (this.isStep()) yield;
     }

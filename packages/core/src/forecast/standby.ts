@@ -1,4 +1,4 @@
-/** Says whether a VM could start on another host without a build. */
+/** Describes the standby hosts of a VM, and whether the VM could start on another host without a build. */
 import type { StandbyView } from '../api/standby-view.ts';
 import { inForce } from '../machine/in-force.ts';
 import { isReadyOn, needsStandby, readyHosts } from '../machine/standby/readiness.ts';
@@ -14,7 +14,7 @@ function mayCopy(state: ClusterState, vm: Vm, { id }: Host): boolean {
   return isVouched(state, id, wantedBuild(vm) ?? {});
 }
 
-function whyNone(state: ClusterState, vm: Vm, others: StandbyView['others']): string {
+function whyNoneReady(state: ClusterState, vm: Vm, others: StandbyView['others']): string {
   if (!inForce(state, STANDBY_SINCE)) return 'hosts get runners in advance once all of them run this version of n3x';
   if (wantedBuild(vm) === undefined) {
     const isAdopted = vm.adoptedAt === vm.assignment?.epoch && vm.revision === undefined;
@@ -46,7 +46,7 @@ export function standbyView(state: ClusterState, vm: Vm): StandbyView | undefine
   return {
     ready: ready.map(({ name }) => name),
     others,
-    warning: ready.length > 0 ? null : whyNone(state, vm, others),
+    warning: ready.length > 0 ? null : whyNoneReady(state, vm, others),
   };
 }
 

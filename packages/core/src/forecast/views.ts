@@ -1,4 +1,7 @@
-/** Forecasts as one reader gets them: counted, put into a sentence, and without the VMs of other projects. */
+/**
+ * Turns forecasts into API responses for one reader: adds counts and a summary, and omits the VMs that the reader may
+ * not see.
+ */
 import { type Coverage, FORECAST_VMS_MAX, type HostCoverage, type HostForecast } from '../api/forecast-routes.ts';
 import { hostNames } from '../control/voters-note.ts';
 import type { Forecast } from './forecast.ts';
@@ -6,7 +9,7 @@ import type { Forecast } from './forecast.ts';
 type Basis = Pick<Coverage, 'index' | 'atMs' | 'stale'>;
 type Sees = (vm: string) => boolean;
 
-/** What every forecast takes for granted. */
+/** The assumptions of every forecast. */
 export const ASSUMED = ['Nothing else fails or changes meanwhile', 'Every VM can build and boot'];
 
 /** `1 VM` or `2 VMs`. */
@@ -25,7 +28,7 @@ function summaryOf({ host, event, quorum }: Forecast, { total, moves }: HostCove
   return `the drain ${moves === total ? 'completes' : 'gets stuck'}; ${some} would move`;
 }
 
-/** A forecast in short. */
+/** Summarises a forecast as a verdict, counts and one sentence. */
 export function briefOf(forecast: Forecast, sees: Sees = () => true): HostCoverage {
   const counts = { total: 0, moves: 0, bound: 0, noRoom: 0, noQuorum: 0 };
   for (const { name, outcome, reason } of forecast.vms) {
@@ -53,10 +56,10 @@ export function forecastView(forecast: Forecast, basis: Basis, sees: Sees = () =
 /** The answer about all hosts. */
 export function coverageView(forecasts: readonly Forecast[], basis: Basis, sees: Sees = () => true): Coverage {
   const hosts = forecasts.map((forecast) => briefOf(forecast, sees));
-  const those = (verdict: HostCoverage['verdict']) =>
+  const hostsWith = (verdict: HostCoverage['verdict']) =>
     hosts.filter((one) => one.verdict === verdict).map(({ host }) => ({ name: host }));
-  const needed = those('quorum');
-  const uncovered = those('uncovered');
+  const needed = hostsWith('quorum');
+  const uncovered = hostsWith('uncovered');
   const dies = (some: typeof needed) => `if ${some.length > 1 ? 'one of ' : ''}${hostNames(some)} dies`;
   const bound = hosts.reduce((sum, { counts }) => sum + counts.bound, 0);
   const parts: string[] = [];

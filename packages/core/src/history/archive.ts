@@ -1,13 +1,13 @@
 /**
- * The history of one host, VM or pool as bytes of a fixed size: a ring of minutes and a ring of half hours. A step has
- * its place by its time, and names that time. So nothing has to expire, and there is no position that could be wrong.
+ * Stores the usage history of one host, VM or pool in a fixed number of bytes: a ring buffer of minutes and one of half
+ * hours. A step is one such interval. Its time determines its slot, and the slot also stores that time. So nothing has
+ * to expire, and there is no write position that could be wrong.
  *
- * | bytes of a slot | content, little-endian                  |
- * | --------------- | --------------------------------------- |
- * | 0 to 3          | the number of the step since 1970       |
- * | 4 to 9          | the samples of each metric              |
- * | 12 to 59        | average and peak of each, as 32-bit floats |
- * | 60 to 63        | a checksum. A slot without it is a gap  |
+ * The bytes of a slot, little-endian:
+ * - 0 to 3: the number of the step since 1970
+ * - 4 to 9: the number of samples of each metric
+ * - 12 to 59: average and peak of each metric, as 32-bit floats
+ * - 60 to 63: a checksum. A slot without a valid one is a gap.
  */
 import { consolidated, type Figure, GAP, MINUTE_MS, MINUTE_SAMPLES_MAX, merged, type Step, startOf } from './steps.ts';
 
@@ -21,7 +21,7 @@ const SLOTS = 1536;
 export const ARCHIVE_BYTES = 2 * SLOTS * SLOT_BYTES;
 /** The unit in which changes are written. */
 export const PAGE_BYTES = 4096;
-/** Begins each checksum. Another layout needs another number, so that its slots read as gaps. */
+/** The seed of each checksum. A new layout needs a new number, so that slots of the old layout read as gaps. */
 const LAYOUT = 0x6e337801;
 
 interface Ring {
@@ -31,7 +31,7 @@ interface Ring {
 const MINUTES: Ring = { stepMs: MINUTE_MS, offset: 0 };
 const HALF_HOURS: Ring = { stepMs: 30 * MINUTE_MS, offset: SLOTS * SLOT_BYTES };
 
-/** The steps of views, in seconds. A view takes the first that gives at most `POINTS_MAX` points. */
+/** The step lengths of views, in seconds. A view uses the first that gives at most `POINTS_MAX` points. */
 const VIEW_STEPS = [60, 300, 1800, 7200];
 const POINTS_MAX = 400;
 
@@ -59,7 +59,10 @@ export class Archive {
     this.#data = new DataView(bytes.buffer, bytes.byteOffset, ARCHIVE_BYTES);
   }
 
-  /** Merges steps into it, and derives their half hours. Of two steps for one slot, the one nearer to `wallMs` stays. */
+  /**
+   * Merges steps into the archive, and derives their half hours. If two steps compete for one slot, the one nearer to
+   * `wallMs` stays.
+   */
   add({ minutes, halfHours = [] }: Steps, wallMs: number): void {
     for (const step of minutes) this.#put(MINUTES, step, wallMs);
     for (const step of halfHours) this.#put(HALF_HOURS, step, wallMs);
@@ -67,7 +70,7 @@ export class Archive {
       this.#put(HALF_HOURS, this.#consolidate(MINUTES, atMs, HALF_HOURS.stepMs), wallMs);
   }
 
-  /** All its steps, for another archive. */
+  /** Returns all stored steps, to merge them into another archive. */
   steps(): Required<Steps> {
     const all = (ring: Ring): Step[] =>
       Array.from({ length: SLOTS }, (_, slot) => this.#read(ring, slot)).filter((step) => step !== undefined);
@@ -136,7 +139,9 @@ export class Archive {
     return { atMs: number * ring.stepMs, figures };
   }
 
-  /** Each round can be undone, so a change within one word always changes the result. */
+  /**
+   * Computes the checksum of a slot. Each round is invertible, so a change within one word always changes the result.
+   */
   #checksum(slotAt: number): number {
     let sum = LAYOUT;
     for (let at = slotAt; at < slotAt + CHECKSUM_AT; at += 4) {

@@ -1,8 +1,10 @@
-/** Which host keeps the history of a VM. */
+/** Decides which host stores the usage history of a VM. */
 import type { Host } from '../model/host/host.ts';
 import { type Vm, vmVolumes } from '../model/vm/vm.ts';
 
-/** The id of its host, or else of the host with its data. Without either, its history stays where it is. */
+/**
+ * Returns the id of the VM's host, or else of the host with its data. Without either, the history stays where it is.
+ */
 export function keeperOf(vm: Vm): number | undefined {
   return vm.assignment?.hostId ?? vmVolumes(vm).find(({ place }) => place !== undefined)?.place?.hostId;
 }

@@ -1,12 +1,14 @@
-/** Views of archives in the form for clients. */
+/** Converts views of usage archives to the series that clients receive. */
 import type { Point, Series } from '../api/usage-history-routes.ts';
 import type { View } from './archive.ts';
 import { type Figure, GAP } from './steps.ts';
 
-/** An archive has about seven digits. */
+/** Rounds off noise: an archive's 32-bit floats have only about seven significant digits. */
 const rounded = (value: number): number => (value >= 1000 ? Math.round(value) : Math.round(value * 1000) / 1000);
 
-/** Names the figures of a view. `metrics` has the order of the archive. */
+/**
+ * Converts a view to a series whose values are keyed by metric name. `metrics` lists the names in the archive's order.
+ */
 export function seriesOf({ stepSeconds, steps }: View, metrics: readonly string[]): Series {
   const points = steps.map(({ atMs, figures }): Point => {
     const part = (name: keyof Figure) => {
@@ -23,7 +25,7 @@ export function seriesOf({ stepSeconds, steps }: View, metrics: readonly string[
   return { stepSeconds, points };
 }
 
-/** The steps of `frame`, each with the fullest point that any of the series has for it. */
+/** Merges series. For each step of `frame`, it keeps the point with the most samples. */
 export function joined(frame: Series, others: readonly Series[]): Series {
   const best = new Map(frame.points.map((point) => [point.atMs, point]));
   for (const { stepSeconds, points } of others) {

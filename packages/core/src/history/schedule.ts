@@ -1,7 +1,10 @@
-/** When a host measures for its history, and when it writes. The wall clock only says where a sample belongs. */
+/**
+ * Decides when a host samples its usage, and when it writes the samples to disk. The wall clock only determines which
+ * step a sample belongs to.
+ */
 import { MINUTE_MS, startOf } from './steps.ts';
 
-/** Time in ms between two samples. A peak is the highest average of such a time. */
+/** Time in ms between two samples. A peak is the highest average over one such interval. */
 export const SAMPLE_MS = 10_000;
 /** Samples between two writes to the disk: ten minutes. A power cut loses these. */
 export const SAMPLES_PER_SAVE = 60;

@@ -1,4 +1,7 @@
-/** Steps of time with the average and the peak of each metric, and the two ways to make one step of two. */
+/**
+ * Defines steps: intervals of time with the average and the peak of each metric. Steps can be consolidated into a
+ * longer step, and two records of the same step can be merged.
+ */
 
 /** One metric during one step. */
 export interface Figure {
@@ -36,6 +39,7 @@ function pairwise(a: readonly Figure[], b: readonly Figure[], join: (a: Figure, 
   return Array.from({ length: Math.max(a.length, b.length) }, (_, at) => join(a[at] ?? GAP, b[at] ?? GAP));
 }
 
+/** Combines two figures whose samples are disjoint: a weighted average, and the higher peak. */
 function pooled(a: Figure, b: Figure): Figure {
   if (a.samples === 0 || b.samples === 0) return a.samples === 0 ? b : a;
   const samples = a.samples + b.samples;
@@ -43,14 +47,14 @@ function pooled(a: Figure, b: Figure): Figure {
   return { samples, average: Math.min(peak, (a.average * a.samples + b.average * b.samples) / samples), peak };
 }
 
-/** One step from the shorter steps in it. Each sample has the same weight, and gaps have none. */
+/** Combines shorter steps into the step that contains them. Each sample has the same weight, and gaps have none. */
 export function consolidated(atMs: number, parts: readonly Step[]): Step {
   return { atMs, figures: parts.reduce<Figure[]>((sum, { figures }) => pairwise(sum, figures, pooled), []) };
 }
 
 /**
- * One step from two records of it, which may contain the same samples. The average of the fuller one counts, and the
- * higher peak. So a repeated merge changes nothing.
+ * Merges two records of the same step, which may contain the same samples. It keeps the average of the record with more
+ * samples, and the higher peak, so a repeated merge changes nothing.
  */
 export function merged(kept: Step, other: Step): Step {
   const fuller = (a: Figure, b: Figure): Figure => ({
@@ -60,7 +64,10 @@ export function merged(kept: Step, other: Step): Step {
   return { atMs: kept.atMs, figures: pairwise(kept.figures, other.figures, fuller) };
 }
 
-/** The minutes with one more sample. The minute of that sample is the last, and the first ones go if there are too many. */
+/**
+ * Adds a sample to a list of minutes. The sample's minute becomes the last, and the first minutes are dropped if there
+ * are too many.
+ */
 export function withSample(minutes: readonly Step[], wallMs: number, values: Values): Step[] {
   const atMs = startOf(wallMs, MINUTE_MS);
   const sample = values.map((value) =>

@@ -1,6 +1,7 @@
 /**
- * When a worker may repeat an action. The memory is lost with the process. That is fine, because the next attempt is
- * then made immediately.
+ * Tracks attempts and their back-off, so that a worker knows when it may retry an action. A lane is the key under which
+ * a worker tracks one line of work, such as one object. The records are lost with the process. That is harmless,
+ * because the next attempt is then made immediately.
  */
 import { BACKOFF, type BackoffLimits, backoffDelay } from '../base/backoff.ts';
 import type { DriverOutcome } from '../ports/driver.ts';
@@ -15,7 +16,7 @@ export function failureText({ reason, message }: ActionFailure): string {
 
 /** The latest attempt of a lane. */
 export interface Attempt {
-  /** What the attempt was for. An attempt for another purpose says nothing about this one. */
+  /** What the attempt was for. An attempt with a different purpose starts a new back-off. */
   readonly purpose: string;
   /** Number of attempts in a row. */
   readonly attempts: number;
@@ -23,8 +24,8 @@ export interface Attempt {
   readonly notBeforeMs: number;
 }
 
-/** What changes the delay. */
-interface Remarks {
+/** The facts about an attempt that affect its back-off. */
+interface BackoffHints {
   /** `false`: there is no further attempt for this purpose. */
   readonly retriable?: boolean;
   /** A copy that makes progress, even if only a little per attempt, starts again with the first delay. */
@@ -32,7 +33,7 @@ interface Remarks {
 }
 
 /** The latest attempt of each lane, with the worker's own `Note` about it. */
-export class Attempts<Note extends object> extends Map<string, Attempt & Remarks & Note> {
+export class Attempts<Note extends object> extends Map<string, Attempt & BackoffHints & Note> {
   readonly #limits: BackoffLimits;
 
   constructor(limits: BackoffLimits = BACKOFF) {
@@ -41,13 +42,13 @@ export class Attempts<Note extends object> extends Map<string, Attempt & Remarks
   }
 
   /** The latest attempt of the lane, if it had this purpose. */
-  of(lane: string, purpose: string): (Attempt & Remarks & Note) | undefined {
+  of(lane: string, purpose: string): (Attempt & BackoffHints & Note) | undefined {
     const attempt = this.get(lane);
     return attempt?.purpose === purpose ? attempt : undefined;
   }
 
   /** Records an attempt that has just ended. */
-  record(lane: string, purpose: string, nowMs: number, note: Remarks & Note): void {
+  record(lane: string, purpose: string, nowMs: number, note: BackoffHints & Note): void {
     const before = this.of(lane, purpose);
     const isStuck = before !== undefined && (note.copiedBytes ?? 0) <= (before.copiedBytes ?? 0);
     const attempts = isStuck ? before.attempts + 1 : 1;

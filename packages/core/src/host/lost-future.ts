@@ -1,4 +1,4 @@
-/** Recognises what a host has made for log entries that the cluster no longer has. */
+/** Recognises things that a host created for log entries which the cluster has lost in a recovery. */
 import type { ClusterState } from '../machine/state/state.ts';
 import { isLostIndex } from '../model/cluster/cluster.ts';
 
@@ -7,7 +7,9 @@ export function isLostOrUnapplied(state: ClusterState, index: number): boolean {
   return index > state.index || isLostIndex(state.cluster, index);
 }
 
-/** Whether a Raft index is from before a recovery. What the log says about that time may have changed in the lost time. */
+/**
+ * Whether a Raft index precedes the last recovery. The lost entries may have changed what the log says about that time.
+ */
 export function isBeforeRecovery(state: ClusterState, index: number): boolean {
   return index <= (state.cluster?.recoveries?.at(-1)?.lastIndex ?? -1);
 }

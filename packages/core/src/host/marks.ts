@@ -1,7 +1,8 @@
 /**
- * Decides which microVMs and volumes belong to this host. Things that n3x creates on a disk outlive the host's data
- * directory and its membership, and another cluster uses the same numbers: volume uids, epochs and host ids start at 1
- * everywhere. So each mark names its cluster and its host, and this host never touches what another member has left.
+ * Decides which microVMs and volumes belong to this host. A mark is the ownership tag that n3x stores with everything
+ * it creates on a disk. Those things outlive the host's data directory and its membership, and other clusters use the
+ * same numbers: volume uids, epochs and host ids start at 1 everywhere. So each mark names its cluster and its host,
+ * and this host never touches what another member has left.
  */
 import type { ClusterState } from '../machine/state/state.ts';
 import { volumeOf } from '../machine/volume/volume-of.ts';
@@ -14,7 +15,7 @@ import { isLostOrUnapplied } from './lost-future.ts';
 
 /** The marks that belong to one member of a cluster. */
 export interface OwnMarks {
-  /** The mark that it leaves now. */
+  /** The mark that it writes now. */
   readonly mark: Mark;
   /** Ids of its cluster: the current one, and those from before it was recovered or restored. */
   readonly clusters: readonly string[];
@@ -41,8 +42,8 @@ export function markText(mark: Mark | undefined): string {
 }
 
 /**
- * Whether a microVM with marks of n3x belongs to this host. Older builds left marks without a cluster and a host. They
- * drew the uid at random, so if the cluster knows the uid, it has created the microVM.
+ * Whether a microVM that n3x has marked belongs to this host. Older builds wrote marks without a cluster and a host.
+ * Their uids are random, so if the cluster knows the uid, it created the microVM.
  */
 export function isOwnVm(
   state: ClusterState,
@@ -54,7 +55,10 @@ export function isOwnVm(
   return own !== undefined && isOwnMark(own, mark);
 }
 
-/** The driver's observations for the reconciler. MicroVMs that another member left appear as not managed by n3x. */
+/**
+ * Prepares the driver's observations for the reconciler: microVMs that another member left appear as not managed by
+ * n3x.
+ */
 export function withoutOthers(
   state: ClusterState,
   hostId: number,
@@ -74,8 +78,8 @@ export function withoutOthers(
 const NO_VOLUMES: ReadonlyMap<string, never> = new Map<string, never>();
 
 /**
- * This host's volumes or copies, by uid. Unmarked ones are left out, because a driver marks everything that it knows to
- * be its host's. Of two with one uid, `choose` picks one. Default: the later.
+ * Returns this host's volumes or copies, by uid. Unmarked ones are omitted, because a driver marks everything that it
+ * knows to belong to its host. If two have the same uid, `choose` picks one. By default the later one wins.
  */
 export function ownVolumes<T extends ObservedVolume | ObservedCopy>(
   state: ClusterState,
@@ -99,8 +103,8 @@ export function ownVolumes<T extends ObservedVolume | ObservedCopy>(
 }
 
 /**
- * Whether the log has passed the creation of a volume and does not know it. It was given up while this host or its pool
- * was away, or lost in a recovery. Its image stays until a user deletes it.
+ * Whether the state is past the index that created a volume, but does not have the volume. It was abandoned while this
+ * host or its pool was unavailable, or lost in a recovery. Its image stays until a user deletes it.
  */
 export function isForgottenVolume(state: ClusterState, uid: string): boolean {
   if (madeAt(uid) > state.index || volumeOf(state, uid) !== undefined) return false;
@@ -108,7 +112,10 @@ export function isForgottenVolume(state: ClusterState, uid: string): boolean {
   return true;
 }
 
-/** The same for a snapshot. Only a recovery leads to that, because a host deletes all others that the log lacks. */
+/**
+ * Whether a snapshot was created by a log entry that a recovery has lost. A host deletes all other snapshots that the
+ * log lacks.
+ */
 export function isForgottenSnapshot(state: ClusterState, id: string): boolean {
   const index = snapshotIndex(id);
   return index <= state.index && isLostOrUnapplied(state, index);

@@ -1,7 +1,8 @@
 /**
- * The one way to do work on a host. A worker compares what the cluster wants with what its driver has found, begins
+ * The base class of all work on a host. A worker compares what the cluster wants with what its driver has found, begins
  * actions, and reports to the log. It acts only while the state is known to be current, so that a host that was away
- * neither starts nor deletes anything because of an old state. `Schedule` has the two exceptions.
+ * neither starts nor deletes anything because of an old state. `runsAlone` and `runsAlways` in `Schedule` are the two
+ * exceptions.
  *
  * A new worker extends this class, and gets a line in `loop/workers.ts`.
  */
@@ -19,7 +20,7 @@ export interface WorkerHost<Port extends keyof Ports = keyof Ports> {
   offer(key: string, command: Command): void;
 }
 
-/** Finds a worker that comes earlier in the list. */
+/** Finds a worker that comes earlier in the list in `loop/workers.ts`. */
 export type FindWorker = <Found>(kind: abstract new (...parts: never[]) => Found) => Found;
 
 /** The state and the clocks of one run. */
@@ -27,7 +28,7 @@ export interface Turn {
   readonly state: ClusterState;
   /** Whether the state was confirmed to be current. */
   readonly current: boolean;
-  /** Set when it was not, but the host has had no quorum for a while and may act on the state that it has. */
+  /** Set when the state is unconfirmed, but the host has had no quorum for a while and may act on it anyway. */
   readonly alone?: boolean;
   readonly isLeader?: boolean;
   /** Monotonic. */
@@ -42,13 +43,15 @@ export interface WholeTurn extends Turn {
 
 const POLL_TICKS = 10;
 
-/** When a worker runs, apart from news of its driver. */
+/** When a worker runs, apart from inputs of its driver. */
 export interface Schedule {
   /** A port that not every host has. Without it, the worker gets no inputs and never runs. */
   readonly needs?: keyof Ports;
-  /** Ticks between two runs without news: a report may be lost, and a delay may be over. Default: 10. */
+  /**
+   * Ticks between two runs when nothing has changed, because a report may be lost or a delay may be over. Default: 10.
+   */
   readonly pollTicks?: number;
-  /** Fewest ticks between two runs. Default: 0. */
+  /** Minimum ticks between two runs. Default: 0. */
   readonly restTicks?: number;
   /** Whether it also runs while its host is alone; see `loop/alone.ts`. */
   readonly runsAlone?: true;
@@ -61,7 +64,7 @@ export interface Schedule {
 /** The ticks of a worker. The loop counts them here, because a call to each worker on each tick costs much more. */
 export interface Ticks {
   sinceRun: number;
-  /** Until it has passed so many more, only an input or a change of the state can make a run due. */
+  /** For this many more ticks, only an input or a change of the state can make a run due. */
   quiet: number;
 }
 
@@ -145,14 +148,20 @@ export abstract class Worker<Port extends keyof Ports = never, Action = never, G
     return token;
   }
 
-  /** Takes the action that has ended, and asks for a run. Undefined when the worker no longer waits for it. */
+  /**
+   * Removes and returns the action that has ended, and asks for a run. Undefined when the worker no longer waits for
+   * it.
+   */
   protected ended(token: number): Action | undefined {
     const action = this.running.get(token);
     if (this.running.delete(token)) this.wake();
     return action;
   }
 
-  /** The actions in progress, by lane. Of two in one lane, the later one counts. */
+  /**
+   * Returns the actions in progress by lane, which is the key that `laneOf` gives them. Of two actions in one lane, the
+   * later one counts.
+   */
   protected lanes(laneOf: (action: Action) => string): Map<string, Action> {
     const lanes = new Map<string, Action>();
     for (const action of this.running.values()) lanes.set(laneOf(action), action);

@@ -46,7 +46,7 @@ export const TOKEN_RANDOM_BYTES = 24;
 
 /** Maximum number of addresses in a token. */
 export const MAX_TOKEN_ADDRESSES = 8;
-/** Maximum number of addresses in a token that every build can read. */
+/** Maximum number of addresses in an `n3x1.` token, which every version of n3x can read. */
 export const MAX_PLAIN_TOKEN_ADDRESSES = 3;
 /** Maximum number of members in a token. */
 export const MAX_TOKEN_MEMBERS = 3;

@@ -1,8 +1,11 @@
 /**
- * The lease of one host, as the host counts it: on its own boot clock, from when it sent the renewal, so it ends
- * earlier than the leader counts. The lease is valid only once the fencing watchdog is armed for its end, and the
- * host's state has reached the index in the grant. So the host knows about everything that was given to others before.
- * The lease is lost with the process. The watchdog then still watches running VMs, and nothing starts before the next
+ * The lease of one host, as the host counts it: on its own boot clock, from when it sent the renewal. So it ends
+ * earlier on the host than on the leader.
+ *
+ * The lease is valid only once the fencing watchdog is armed for its end, and the host's state has reached the index in
+ * the grant. So the host knows of every VM that was reassigned before.
+ *
+ * The lease ends with the n3xd process. The watchdog then still watches running VMs, and nothing starts before the next
  * process has a lease of its own.
  */
 import { assert } from '../base/assert.ts';
@@ -28,7 +31,9 @@ export interface LeaseState {
   readonly problem: string | null;
   /** Whether the watchdog keeps failing, and the lease has expired because of that. */
   readonly isBroken?: boolean;
-  /** Whether the log has this host as shut down. Others then count on its fenced VMs being off, whatever its lease. */
+  /**
+   * Whether the log has this host as shut down. Other hosts then rely on its fenced VMs being off, whatever its lease.
+   */
   readonly isShutDown?: boolean;
 }
 
@@ -41,9 +46,9 @@ interface Granted {
 /**
  * The lease of one run of a host's daemon. All times are of the host's boot clock, in ms.
  *
- * An earlier run may have left the watchdog armed for the longer lease of its restart. The watchdog stays armed for that
- * lease until this run has renewed in time for as long as a lease lasts: a host that starts its daemon is busy, and
- * renewals come late.
+ * An earlier run may have left the watchdog armed for a longer restart lease, which this run "inherits". The watchdog
+ * stays armed for it until this run has renewed on time for one whole lease duration: a host that starts its daemon is
+ * busy, and renewals come late.
  */
 export class HostLease {
   readonly #bootId: string;
@@ -59,7 +64,7 @@ export class HostLease {
   #renewMs = RETRY_MS;
   /** The latest grant, by its deadline. */
   #granted: Granted | null = null;
-  /** The grants before it, oldest first. A host that is always a little behind can use only these. */
+  /** The earlier grants, oldest first. A host whose state always lags a little can use only these. */
   #earlier: Granted[] = [];
   /** Whether this run was granted the longer lease for a restart, and still needs it. */
   #hasRestartLease = false;
@@ -126,7 +131,10 @@ export class HostLease {
     this.#lastSentMs = null;
   }
 
-  /** How long this answer took; undefined for a stale one. Ask before {@link granted}. */
+  /**
+   * Returns the round-trip time in ms of the renewal that this grant answers; undefined for a stale grant. Call it
+   * before {@link granted}.
+   */
   delayOf({ bootId, sequence }: LeaseGrantMessage, nowMs: number): number | undefined {
     const sentAtMs = this.#sentAt.get(sequence);
     return bootId !== this.#bootId || sentAtMs === undefined ? undefined : nowMs - sentAtMs;
@@ -159,11 +167,11 @@ export class HostLease {
   }
 
   /**
-   * Gives up this run's restart lease, which then ends like an inherited one. Returns false while the watchdog has yet to
-   * answer: call it again later.
+   * Gives up this run's restart lease, which then ends like an inherited one. Returns false while the watchdog has yet
+   * to answer: call it again later.
    */
   endRestartLease(): boolean {
-    // Only a settled watchdog tells which deadline is in force.
+    // While a request to the watchdog is pending, it is unknown which deadline is in force.
     if (!this.#hasRestartLease || this.#arming !== null) return !this.#hasRestartLease;
     this.#inheritedMs = this.#armedMs;
     this.#hasRestartLease = false;
@@ -215,7 +223,10 @@ export class HostLease {
     return usable;
   }
 
-  /** Whether this run has renewed its own lease in time, with a renewal to spare, for as long as a lease lasts. */
+  /**
+   * Updates and returns whether renewals are steady: they have been on time, with one renewal to spare, for a whole
+   * lease duration.
+   */
   #trackRenewals(nowMs: number): boolean {
     const leftMs = (this.#granted?.deadlineMs ?? Number.NEGATIVE_INFINITY) - nowMs;
     if (leftMs < this.#renewMs) this.#steadySinceMs = null;

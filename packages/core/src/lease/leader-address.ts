@@ -1,10 +1,10 @@
 /**
- * The address of the cluster, which follows the leader. The leader has it for a few seconds after each proof that it leads.
- * Then the kernel removes it, also if n3xd is dead. A new leader waits until nobody else can have it any more.
+ * Assigns the cluster's virtual IP to the leader. The leader holds it for a few seconds after each proof that it still
+ * leads. Then the kernel removes it, even if n3xd is dead. A new leader waits until no other host can still have it.
  */
 import { leaderLimitMs } from '../model/lock/lock-timing.ts';
 
-/** In ms: how long a proof counts, from when it was asked for, and the time between two proofs. */
+/** In ms: how long a proof is valid, counted from its request, and the time between two proofs. */
 const LEASE_MS = 6_000;
 const RENEW_MS = 2_000;
 /** The kernel removes an address up to half a second late. */
@@ -14,13 +14,13 @@ export const WAIT_MS = Math.ceil(leaderLimitMs(LEASE_MS) + LATE_MS);
 
 /** What the address needs from its host. */
 export interface AddressParts {
-  /** Asks a majority whether this host still leads. Tells once, or never. */
+  /** Asks a majority whether this host still leads. Calls `done` at most once. */
   readonly prove: (done: (isProven: boolean) => void) => void;
-  /** Gives the host the address until this time. At 0 it loses the address. */
+  /** Assigns the address to this host until `untilMs`. 0 removes it. */
   readonly assignAddress: (address: string, untilMs: number) => void;
 }
 
-/** This host's part in the address of the cluster. */
+/** Holds and renews the virtual IP on this host while it is the leader. */
 export class LeaderAddress {
   readonly #parts: AddressParts;
   #officeMs: number | undefined;
@@ -32,8 +32,8 @@ export class LeaderAddress {
   }
 
   /**
-   * Asks for proof when it is due, and gives up the address without one. `address` is undefined when the cluster has
-   * none. `nowMs` is the clock of leases.
+   * Asks for a proof of leadership when one is due, and gives up the address if this host no longer leads or the
+   * address has changed. `address` is undefined when the cluster has none. `nowMs` is the clock of leases.
    */
   run(address: string | undefined, isLeader: boolean, nowMs: number): void {
     if (!isLeader) this.#officeMs = undefined;
@@ -48,11 +48,11 @@ export class LeaderAddress {
   }
 
   #ask(address: string, askedMs: number): void {
-    const officeMs = this.#officeMs;
+    const leaderSinceMs = this.#officeMs;
     this.#askedMs = askedMs;
     this.#parts.prove((isProven) => {
-      // It may have lost its office meanwhile, and got it again.
-      if (!isProven || this.#officeMs !== officeMs) return;
+      // The host may have lost and regained the leadership meanwhile.
+      if (!isProven || this.#officeMs !== leaderSinceMs) return;
       this.#held = address;
       this.#parts.assignAddress(address, askedMs + LEASE_MS);
     });

@@ -1,8 +1,9 @@
 /**
- * Grants leases to hosts, and decides when a lease has surely expired, so that nothing fenced runs there any more. It
- * counts long: from when it received the last renewal that it granted, or from when it became leader, because an
- * earlier leader may have granted leases until then. It grants a renewal only after proof, newer than the request, that
- * this host is still leader. A host from which VMs are being taken gets none.
+ * Grants leases to hosts, and decides when a lease has surely expired, so that nothing fenced runs there any more.
+ *
+ * It errs on the late side: a lease counts from when the last granted renewal was received, or from when this host
+ * became leader, because an earlier leader may have granted leases until then. A renewal is granted only after a proof,
+ * newer than the request, that this host is still leader. A host whose VMs are being failed over gets no grant.
  *
  * All times are in ms on the leader's boot clock.
  */
@@ -52,8 +53,8 @@ function failoverKey(hostId: NodeId, name: string): string {
 export class LeaseKeeper {
   /** When it became leader. Null until the clock is read again, because the last reading may be from before a stall. */
   #officeSinceMs: number | null = null;
-  #inOffice = false;
-  /** When it last went on after a stall. */
+  #isLeader = false;
+  /** When this host last resumed after a stall. */
   #wokeMs = Number.NEGATIVE_INFINITY;
   #nowMs = 0;
   /** The latest renewal request of each host since the last batch. */
@@ -62,27 +63,33 @@ export class LeaseKeeper {
   #proving: { readonly renewals: ReadonlyMap<NodeId, Renewal>; readonly term: Term } | null = null;
   /** For each host, when the last granted renewal was received. */
   readonly #renewedMs = new Map<NodeId, number>();
-  /** For each agent of a relay whose lease has not ended since: its run, and the end of the log at its first grant. */
+  /**
+   * For each agent behind a relay whose lease has been renewed without a gap: the id of its daemon's run, and the end
+   * of the log at its first grant.
+   */
   readonly #unbroken = new Map<NodeId, { readonly bootId: string; readonly index: LogIndex }>();
-  /** For each host, when it last had a longer lease. A grace counts from its end. */
+  /** For each host, when it last had a restart lease. A VM's grace period counts from the end of that lease. */
   readonly #promisedMs = new Map<NodeId, number>();
   /** For each host, when it last was unreachable after the end of its lease. */
   readonly #awayMs = new Map<NodeId, number>();
   /** For each host whose lease has ended: the applied index at that time, and when each later assignment was seen. */
   readonly #ended = new Map<NodeId, { readonly index: LogIndex; readonly seenMs: Map<LogIndex, number> }>();
-  /** When this host learned of each restart, by the index of its promise. Null until the clock is read again. */
+  /**
+   * When this host learned of each restart lease, by the index of the entry that promised it. Null until the clock is
+   * read again.
+   */
   readonly #restarts = new Map<LogIndex, number | null>();
   #learned: { readonly state: ClusterState; readonly version: number } | undefined;
 
   /** Call this when this host becomes leader. */
   takeOffice(): void {
     this.leaveOffice();
-    this.#inOffice = true;
+    this.#isLeader = true;
   }
 
   /** Call this when this host stops being leader. */
   leaveOffice(): void {
-    this.#inOffice = false;
+    this.#isLeader = false;
     this.#officeSinceMs = null;
     this.#waiting.clear();
     this.#proving = null;
@@ -93,22 +100,25 @@ export class LeaseKeeper {
     this.#ended.clear();
   }
 
-  /** Call this when this host has stood still. No host could renew meanwhile, so each gets the time of a lease for that. */
+  /**
+   * Call this after this host has stalled. No host could renew meanwhile, so each gets one lease duration to catch up.
+   */
   woke(): void {
-    if (this.#inOffice) this.#wokeMs = this.#nowMs;
+    if (this.#isLeader) this.#wokeMs = this.#nowMs;
   }
 
   /** Sets the current time. */
   clock(nowMs: number): void {
     this.#nowMs = nowMs;
-    if (this.#inOffice) this.#officeSinceMs ??= nowMs;
+    if (this.#isLeader) this.#officeSinceMs ??= nowMs;
     if (this.#restarts.size === 0) return;
     for (const [index, sinceMs] of this.#restarts) if (sinceMs === null) this.#restarts.set(index, nowMs);
   }
 
   /**
-   * Call this when the state has changed, also on a follower. It counts restart leases from now, which is later than the
-   * host's request. If each leader counted from zero, frequent elections would block the failover of a dead host's VMs.
+   * Call this when the state has changed, on followers too. It counts new restart leases from now, which is later than
+   * the host's request. If each new leader started counting again, frequent elections would block the failover of a
+   * dead host's VMs.
    */
   learn(state: ClusterState): void {
     if (this.#learned?.state === state && this.#learned.version === state.hostsVersion) return;
@@ -122,13 +132,13 @@ export class LeaseKeeper {
    * Accepts a renewal request from a host, possibly this one. The clock must have been set after the request arrived.
    */
   renewal(from: NodeId, message: LeaseRenewMessage, isRelayed = false): void {
-    if (this.#inOffice) this.#waiting.set(from, { message, receivedMs: this.#nowMs, isRelayed });
+    if (this.#isLeader) this.#waiting.set(from, { message, receivedMs: this.#nowMs, isRelayed });
   }
 
   /** Whether the caller should now prove that this host is leader in `term`. A true result counts as started. */
   wantsProof(term: Term): boolean {
     if (this.#proving !== null || this.#waiting.size === 0) return false;
-    assert(this.#inOffice, 'only a leader has renewals to grant');
+    assert(this.#isLeader, 'only a leader has renewals to grant');
     this.#proving = { renewals: this.#waiting, term };
     this.#waiting = new Map();
     return true;
@@ -146,14 +156,14 @@ export class LeaseKeeper {
   proved(state: ClusterState, term: Term, lastIndex: LogIndex, inFlight: ReadonlySet<string>): Grant[] {
     const proving = this.#proving;
     this.#proving = null;
-    if (proving === null || proving.term !== term || !this.#inOffice) return [];
+    if (proving === null || proving.term !== term || !this.#isLeader) return [];
     const timing = leaseTimingOf(state.cluster?.settings);
     assert(holderLimitMs(timing) < leaderLimitMs(timing), 'a lease ends on its host before it ends on the leader');
     const grants: Grant[] = [];
     for (const [to, { message, receivedMs, isRelayed }] of proving.renewals) {
       const host = state.host(to);
       if (host === undefined || host.membership === 'leaving' || host.membership === 'lost') continue;
-      if (isLosing(to, inFlight)) continue;
+      if (isFailingOver(to, inFlight)) continue;
       this.#renewedMs.set(to, receivedMs);
       this.#ended.delete(to);
       const { bootId, sequence } = message;
@@ -166,8 +176,9 @@ export class LeaseKeeper {
   }
 
   /**
-   * How far a host must have applied the log before it uses a grant, so that it knows of every VM that was taken from it. That
-   * is the end of the log. But nothing is taken while a lease holds, so an agent with `bootId` can renew while it lags behind.
+   * Returns how far a host must have applied the log before it uses a grant, so that it knows of every VM that was
+   * taken from it. Normally that is the end of the log. But no VM is taken while a lease holds, so a relayed agent
+   * (`bootId` is set) can renew without a gap while it lags behind.
    */
   #neededIndex(hostId: NodeId, bootId: string | undefined, lastIndex: LogIndex): LogIndex {
     const first = this.#unbroken.get(hostId);
@@ -184,7 +195,10 @@ export class LeaseKeeper {
     return Math.max(this.#renewedMs.get(hostId) ?? 0, this.#officeSinceMs) + limitMs;
   }
 
-  /** Returns overdue restarts, and VMs to start elsewhere because their host has lost its lease and is not awaited. */
+  /**
+   * Returns the commands that end overdue restart leases, and that fail over the VMs of hosts whose lease has expired.
+   * A host for which `isAwaited` is true keeps its VMs.
+   */
   plan(state: ClusterState, term: Term, isAwaited?: (id: NodeId) => boolean): LeaseDecision[] {
     const decisions: LeaseDecision[] = this.#planRestarts(state);
     for (const host of state.hosts()) {
@@ -205,7 +219,7 @@ export class LeaseKeeper {
         if (awaitsBoot(vm, host)) continue;
         const graceSeconds = graceSecondsOf(state, vm, host);
         if (this.#nowMs < fencedMs + graceSeconds * 1000) continue;
-        assert(this.#inOffice, 'only a leader takes VMs from a host');
+        assert(this.#isLeader, 'only a leader takes VMs from a host');
         const command = {
           type: 'vmFailover',
           name,
@@ -221,15 +235,18 @@ export class LeaseKeeper {
     return decisions;
   }
 
-  /** VMs may be taken from a host whose lease has ended. So they may if an operator says that the host is off. */
+  /**
+   * Ends a host's record of unbroken renewals once VMs may be taken from it: its lease has ended, or an operator says
+   * that it is off.
+   */
   #noteBreak({ id, drain }: Host, endsMs: number | null): void {
     if (drain?.isOff === true || this.#nowMs >= (endsMs ?? 0)) this.#unbroken.delete(id);
   }
 
   /**
-   * A host that is back gets its waiting VMs before it has renewed its lease. It needs time for that. Otherwise they would
-   * be taken and given back without end, and each time it would be refused a lease. After a stall of the leader,
-   * all hosts have just returned.
+   * Whether a host has been back for less than one lease duration, and so keeps its VMs. It gets its waiting VMs before
+   * it has renewed its lease, and needs time for that. Otherwise they would be taken and given back endlessly, and each
+   * time it would be refused a lease. After a stall of the leader, all hosts count as just returned.
    */
   #hasJustReturned(state: ClusterState, hostId: NodeId): boolean {
     const awayMs = Math.max(this.#awayMs.get(hostId) ?? this.#wokeMs, this.#wokeMs);
@@ -237,8 +254,9 @@ export class LeaseKeeper {
   }
 
   /**
-   * The assignments that a host got after the end of its lease, less than the time of one lease ago. A host that is heard
-   * but cannot hear counts as reachable, so it immediately gets its VMs back. Taking them each time would fill the log.
+   * Returns the epochs that were assigned to a host after its lease ended, less than one lease duration ago. A host
+   * that can send but not receive counts as reachable, so it immediately gets its VMs back. Failing them over each time
+   * would fill the log.
    */
   #freshEpochs(state: ClusterState, hostId: NodeId): ReadonlySet<LogIndex> {
     const { index, seenMs: before } = this.#ended.get(hostId) ?? { index: state.index, seenMs: undefined };
@@ -254,7 +272,7 @@ export class LeaseKeeper {
 
   /** Ends the restart leases that have run out, whoever promised them. */
   #planRestarts(state: ClusterState): LeaseDecision[] {
-    if (!this.#inOffice) return [];
+    if (!this.#isLeader) return [];
     const decisions: LeaseDecision[] = [];
     for (const { id, restarting } of state.hosts()) {
       if (restarting === undefined) continue;
@@ -269,7 +287,7 @@ export class LeaseKeeper {
 }
 
 /** Whether VMs are being taken off a host. */
-function isLosing(hostId: NodeId, inFlight: ReadonlySet<string>): boolean {
+function isFailingOver(hostId: NodeId, inFlight: ReadonlySet<string>): boolean {
   const prefix = failoverKey(hostId, '');
   for (const key of inFlight) if (key.startsWith(prefix)) return true;
   return false;

@@ -29,7 +29,7 @@ import { type LogIndex, NONE, type NodeId, type Term } from '../raft/types.ts';
 import type { LeaseGrantMessage, LeaseMessage, LeaseRenewMessage } from '../wire/peer-message.ts';
 import { HostLease, type LeaseState } from './host-lease.ts';
 import { type LeaseDecision, LeaseKeeper } from './lease-keeper.ts';
-import { needsLease, plannedWork } from './planned-work.ts';
+import { longLeaseCause, needsLease } from './planned-work.ts';
 import { RestartLease, type RestartLeaseState } from './restart-lease.ts';
 import { SingleHost } from './single-host.ts';
 
@@ -90,7 +90,7 @@ export class Leases {
     this.#restart = new RestartLease(hostId, bootId);
   }
 
-  /** The lease as workers need it. For `runsAlone`, see {@link run}. */
+  /** Returns the lease's state for the workers. For `runsAlone`, see {@link run}. */
   view(state: ClusterState, runsAlone: boolean): LeaseState {
     const isShutDown = state.host(this.#hostId)?.shutdownIndex !== undefined && !runsAlone;
     const { untilMs, problem } = this.#own;
@@ -107,7 +107,10 @@ export class Leases {
     return this.#isNeeded;
   }
 
-  /** Whether a fenced VM of this host may outlast its lease, because this was the only host. */
+  /**
+   * Whether a fenced VM of this host may outlast its lease, because the watchdog was armed without a deadline while
+   * this was the only host.
+   */
   isUnfenced(state: ClusterState): boolean {
     return this.#single.isEndless && (this.#nowMs < this.#own.untilMs || needsLease(state, this.#hostId));
   }
@@ -178,8 +181,9 @@ export class Leases {
   }
 
   /**
-   * Sends a renewal, arms the watchdog and asks for proof of leadership, whichever is due. This host hears from `leader`.
-   * `current`: the state was confirmed to be current. `runsAlone`: an operator has said that all other hosts are off.
+   * Sends a renewal, arms the watchdog and asks for proof of leadership, whichever is due. `leader` is the leader that
+   * this host currently hears from. `current`: the state was confirmed to be current. `runsAlone`: an operator has said
+   * that all other hosts are off.
    */
   run(state: ClusterState, leader: NodeId, current: boolean, runsAlone: boolean): void {
     const { leadership, proveLeadership, propose } = this.#parts;
@@ -234,9 +238,11 @@ export class Leases {
   }
 
   /**
-   * Whether to let the lease end, so that others get the VMs. Each renewal would keep them on a host that cannot run them.
-   * A guest that still executes may have outlived a dead watchdog, so its host must keep the lease. A watchdog without a deadline
-   * keeps the VMs here anyway, and needs grants for its next attempts.
+   * Whether to stop renewing, so that the VMs fail over from a host whose watchdog is broken. Each renewal would keep
+   * them on a host that cannot run them.
+   *
+   * A guest that still executes may have outlived a dead watchdog, so its host must keep the lease. A watchdog without
+   * a deadline keeps the VMs here anyway, and needs grants for its next attempts.
    */
   #shouldLetExpire(state: ClusterState): boolean {
     if (!this.#isNeeded || this.#single.isEndless || !this.#own.isBroken(this.#nowMs)) return false;
@@ -254,13 +260,19 @@ export class Leases {
     return this.#own.renew(this.#nowMs, this.#parts.isPaced());
   }
 
-  /** An overloaded host cannot tell whether its disk is slow, because it also sees the end of a write late. */
+  /**
+   * Flags a renewal if this host is overloaded or its disk is slow. An overloaded host cannot judge its disk, because
+   * it also sees the end of a write late.
+   */
   #withTrouble(request: LeaseRenewMessage, state: ClusterState): LeaseRenewMessage {
     if (this.#parts.isOverloaded() && inForce(state, 7)) return { ...request, isOverloaded: true };
     return this.#parts.leadership.isDiskSlow && inForce(state, 6) ? { ...request, isDiskSlow: true } : request;
   }
 
-  /** An ordinary short lease, which ends before a leader that comes back can give a VM away. */
+  /**
+   * Grants this host an ordinary short lease while it runs alone. The lease ends before a returning leader can reassign
+   * a VM.
+   */
   #grantSelf(state: ClusterState): void {
     const request = this.#own.renew(this.#nowMs);
     if (request === undefined) return;
@@ -279,13 +291,15 @@ export class Leases {
     else this.#parts.send(to, message);
   }
 
-  /** Only a host with fenced VMs needs the watchdog. */
+  /**
+   * Updates what is derived from the state, if the state has changed. Only a host with fenced VMs needs the watchdog.
+   */
   #readState(state: ClusterState, voters: readonly NodeId[]): void {
     if (!this.#isStateNew) return;
     this.#isStateNew = false;
     this.#keeper.learn(state);
     this.#self = state.host(this.#hostId);
     this.#isNeeded = needsLease(state, this.#hostId);
-    this.#work = this.#isNeeded ? plannedWork(state, this.#hostId, voters) : undefined;
+    this.#work = this.#isNeeded ? longLeaseCause(state, this.#hostId, voters) : undefined;
   }
 }

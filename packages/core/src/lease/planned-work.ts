@@ -1,4 +1,7 @@
-/** Planned work during which a host may be unable to renew its lease. It takes a longer one before. */
+/**
+ * Detects planned work during which a host may be unable to renew its lease, such as a live switch or a loss of quorum.
+ * The host takes a longer lease beforehand.
+ */
 import { inForce } from '../machine/in-force.ts';
 import { hostOf } from '../machine/rollout/guard.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -10,37 +13,38 @@ import { isFenced } from '../model/vm/vm.ts';
 import type { NodeId } from '../raft/types.ts';
 import type { LeaseState } from './host-lease.ts';
 
-/** Whether the host has announced that its n3xd goes. */
-function isGoing({ restarting, shutdownIndex, reachable }: Host): boolean {
+/** Whether the host has announced that its n3xd stops, for a restart or a shutdown. */
+function isStopping({ restarting, shutdownIndex, reachable }: Host): boolean {
   if (restarting === undefined) return reachable && shutdownIndex !== undefined;
   return restarting.cause === undefined || restarting.cause === 'shutdown';
 }
 
-/** Whether the cluster loses its quorum with the voters that have announced their going, and with `also`. */
+/** Whether the cluster loses its quorum once the voters that have announced a stop, and the voter `also`, are gone. */
 export function losesQuorum(state: ClusterState, voters: readonly NodeId[], also?: NodeId): boolean {
   if (!inForce(state, 6)) return false;
-  let going = 0;
+  let stopping = 0;
   let staying = 0;
   for (const id of voters) {
     const host = state.host(id);
-    if (id === also || (host !== undefined && isGoing(host))) going += 1;
+    if (id === also || (host !== undefined && isStopping(host))) stopping += 1;
     else if (host?.reachable === true) staying += 1;
   }
-  return going > 0 && staying * 2 <= voters.length;
+  return stopping > 0 && staying * 2 <= voters.length;
 }
 
 /**
- * Whether a voter that shuts down should wait for the vote to move: to a host that stays, or to the end of a move that has
- * begun. Two voters that went off halfway would both be needed for a quorum.
+ * Whether a voter that shuts down should wait for its vote to move to a host that stays, or for such a move to finish.
+ * This applies only with one or two voters. If both stopped halfway through the move, both would be needed for a
+ * quorum.
  */
-export function awaitsHeir(state: ClusterState, hostId: NodeId): boolean {
+export function awaitsVoteMove(state: ClusterState, hostId: NodeId): boolean {
   const self = state.host(hostId);
   if (self?.shutdownIndex === undefined || self.membership !== 'voter') return false;
   const others = [...state.hosts()].filter(({ id }) => id !== hostId);
   const [second, third] = others.filter(({ membership }) => membership === 'voter');
   if (third !== undefined) return false;
   if (second?.reachable === true) return true;
-  return others.some((host) => host.reachable && host.settings.role !== 'agent' && !isGoing(host));
+  return others.some((host) => host.reachable && host.settings.role !== 'agent' && !isStopping(host));
 }
 
 /** Whether the host has a fenced VM that runs or should run. */
@@ -60,12 +64,16 @@ export function othersAreCovered(state: ClusterState, hostId: NodeId): boolean {
   return true;
 }
 
-/** Why a host that stays should hold a longer lease now; undefined when it need not. */
-export function plannedWork(state: ClusterState, hostId: NodeId, voters: readonly NodeId[]): RestartCause | undefined {
+/** Returns why a host that keeps running should hold a longer lease now; undefined when it need not. */
+export function longLeaseCause(
+  state: ClusterState,
+  hostId: NodeId,
+  voters: readonly NodeId[],
+): RestartCause | undefined {
   if (!inForce(state, 6)) return undefined;
   const self = state.host(hostId);
   // Its own announcement is from before its restart, and is about to end.
-  if (self !== undefined && isGoing(self)) return undefined;
+  if (self !== undefined && isStopping(self)) return undefined;
   if (losesQuorum(state, voters)) return 'quorum';
   return switchesLive(state, hostId) ? 'switch' : undefined;
 }

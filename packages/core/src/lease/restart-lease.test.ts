@@ -2,7 +2,7 @@ import t from 'tap';
 import type { Command } from '../machine/command.ts';
 import { SampleCluster } from '../machine/sample.ts';
 import { HostLease } from './host-lease.ts';
-import { awaitsHeir, plannedWork } from './planned-work.ts';
+import { awaitsVoteMove, longLeaseCause } from './planned-work.ts';
 import { RestartLease } from './restart-lease.ts';
 
 /** Host 1 with a lease until 6,000, and what its run proposes. */
@@ -137,7 +137,7 @@ t.test('the only voter stays until a host that loses the quorum with it has its 
     const restart = id === 1 ? voter : other;
     const { state } = cluster;
     const propose = (_key: string, command: Command) => void cluster.apply(command);
-    const work = id === 2 ? plannedWork(state, id, [1]) : undefined;
+    const work = id === 2 ? longLeaseCause(state, id, [1]) : undefined;
     restart.run({ state, lease, voters: [1], isNeeded: id === 2, work, nowMs, current: true, propose });
     return restart.state;
   };
@@ -152,7 +152,7 @@ t.test('two hosts that shut down while the vote moves stay until one of them vot
   const cluster = new SampleCluster();
   cluster.join('n2');
   cluster.members([1], [2]);
-  const waiting = () => [1, 2].filter((id) => awaitsHeir(cluster.state, id));
+  const waiting = () => [1, 2].filter((id) => awaitsVoteMove(cluster.state, id));
   const shutDown = (hostId: number) =>
     cluster.apply({ type: 'hostRestarting', hostId, bootId: 'b', cause: 'shutdown' });
   shutDown(1);

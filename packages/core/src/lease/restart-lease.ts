@@ -1,8 +1,10 @@
 /**
- * The longer lease of a host for planned work. A host asks for it through the log, counts it from before it asked, and has
- * the watchdog armed for its end. A run that ends does so before its process exits, and the next run ends the restart. A
- * run that stays holds it for as long as the work lasts. Either ends it once its renewals are steady and the watchdog is
- * armed for a normal lease.
+ * The longer lease of a host for planned work. The host asks for it through the log, and the applied entry is its
+ * "promise". The host counts the lease from before it asked, and arms the watchdog for its end.
+ *
+ * A daemon that stops does this before its process exits, and the next run of the daemon ends the lease. A daemon that
+ * keeps running holds the lease for as long as the work lasts. Either way, the lease ends once renewals are steady and
+ * the watchdog is armed for a normal lease.
  */
 
 import { assert } from '../base/assert.ts';
@@ -14,23 +16,28 @@ import { restartLimits } from '../model/host/restart-lease.ts';
 import type { RestartCause } from '../model/host/restarting.ts';
 import type { NodeId } from '../raft/types.ts';
 import type { HostLease } from './host-lease.ts';
-import { awaitsHeir, losesQuorum, othersAreCovered } from './planned-work.ts';
+import { awaitsVoteMove, losesQuorum, othersAreCovered } from './planned-work.ts';
 
-/** Longest time in ms for which a daemon that stops waits for leases, and for its vote to move. */
+/** Maximum time in ms for which a stopping daemon waits for leases. */
 export const RESTART_WAIT_MS = 3_000;
+/** Maximum time in ms for which a stopping daemon waits for its vote to move. */
 const YIELD_WAIT_MS = 8_000;
-/** Time in ms that the other hosts get to learn of their promises, before the quorum goes. */
+/** Time in ms that the other hosts get to learn of their promises, before the quorum is lost. */
 const LEARN_MS = 300;
 
 /**
- * State of the run that is ending. `none`: it has not asked. `waiting`: the lease may still come, for itself or for the
- * hosts that need its vote. `yielding`: its vote moves to another host. `held`: the watchdog is armed for its end. `unneeded`: no VM here runs under a lease, or the
- * cluster grants no restart leases. `failed`: the watchdog could not be armed.
+ * The state of a daemon that is stopping.
+ * - `none`: it has not asked.
+ * - `waiting`: the lease may still come, for itself or for the hosts that need its vote.
+ * - `yielding`: its vote moves to another host.
+ * - `held`: the watchdog is armed for the lease's end.
+ * - `unneeded`: no VM here runs under a lease, or the cluster grants no restart leases.
+ * - `failed`: the watchdog could not be armed.
  */
 export type RestartLeaseState = 'none' | 'waiting' | 'yielding' | 'held' | 'unneeded' | 'failed';
 
-/** Whether a daemon that stops should wait on in this state, after `waitedMs`. */
-export function staysFor(state: RestartLeaseState, waitedMs: number): boolean {
+/** Whether a stopping daemon should keep waiting in this state, after `waitedMs`. */
+export function shouldKeepWaiting(state: RestartLeaseState, waitedMs: number): boolean {
   if (state === 'yielding') return waitedMs < YIELD_WAIT_MS;
   return (state === 'none' || state === 'waiting') && waitedMs < RESTART_WAIT_MS;
 }
@@ -42,7 +49,7 @@ export interface RestartSituation {
   readonly voters: readonly NodeId[];
   /** Whether this host has fenced VMs. */
   readonly isNeeded: boolean;
-  /** Why it should hold the lease while it stays. */
+  /** Why the host should hold the lease while its daemon keeps running. */
   readonly work: RestartCause | undefined;
   readonly nowMs: number;
   /** Whether the state was confirmed to be current. An older one may lack fenced VMs. */
@@ -64,10 +71,11 @@ export class RestartLease {
   readonly #hostId: NodeId;
   readonly #bootId: string;
   #requests = 0;
-  /** The request with which this run ends, and the latest one for work that it outlasts. */
-  #last: Request | null = null;
-  #meanwhile: Request | null = null;
-  /** From the first request for such work until its promise is given up. */
+  /** The request for this daemon's own stop. */
+  #stopRequest: Request | null = null;
+  /** The latest request for planned work during which this daemon keeps running. */
+  #workRequest: Request | null = null;
+  /** True from the first request for such work until its promise is given up. */
   #isStaying = false;
   #state: RestartLeaseState = 'none';
   /** Since when the other hosts have their promises; null while some lack them. */
@@ -89,42 +97,45 @@ export class RestartLease {
 
   /** Starts a planned restart, or a shutdown of the host. The lease counts from `nowMs`, which must not be in the future. */
   ask(nowMs: number, cause?: 'shutdown'): void {
-    if (this.#last !== null) return;
-    this.#last = { id: this.#bootId, askedMs: nowMs, cause, deadlineMs: null };
+    if (this.#stopRequest !== null) return;
+    this.#stopRequest = { id: this.#bootId, askedMs: nowMs, cause, deadlineMs: null };
     this.#state = 'waiting';
   }
 
   /** Call this when the host shuts down, all its guests have ended, and none can start any more. */
   guestsOff(): void {
-    this.#areGuestsOff = this.#last?.cause === 'shutdown';
+    this.#areGuestsOff = this.#stopRequest?.cause === 'shutdown';
     this.#holdsQuorum = this.#areGuestsOff;
   }
 
   /** Whether a run may have something to do although no work is planned. `self` is this host in the state. */
   isInUse(self: Host | undefined): boolean {
     return (
-      this.#last !== null || this.#isStaying || self?.restarting !== undefined || self?.shutdownIndex !== undefined
+      this.#stopRequest !== null ||
+      this.#isStaying ||
+      self?.restarting !== undefined ||
+      self?.shutdownIndex !== undefined
     );
   }
 
   /** Asks for the lease, accepts it, or ends the restart, whichever is due. */
   run(situation: RestartSituation): void {
-    const last = this.#last;
+    const last = this.#stopRequest;
     if (last === null) {
-      if (situation.current) this.#stay(situation);
+      if (situation.current) this.#coverWork(situation);
       return;
     }
     // Without a leader nothing can be announced. But during a shutdown, another host may just have handed over.
     const mayWait = situation.isNeeded || last.cause === 'shutdown';
-    if (this.#state === 'waiting' && (situation.current || !mayWait)) this.#go(last, situation);
+    if (this.#state === 'waiting' && (situation.current || !mayWait)) this.#advanceStop(last, situation);
     if (this.#areGuestsOff && situation.current) this.#release(situation);
     this.#holdsQuorum =
       situation.current && (this.#othersNeedTime(situation) || (this.#areGuestsOff && !this.#isReleased));
     // The state is not current while the leader changes, which is part of moving the vote.
-    this.#isYielding = last.cause === 'shutdown' && awaitsHeir(situation.state, this.#hostId);
+    this.#isYielding = last.cause === 'shutdown' && awaitsVoteMove(situation.state, this.#hostId);
   }
 
-  /** Proposes the request, or takes its promise. */
+  /** Proposes the request or, once the log has its promise, passes that to the lease. */
   #pursue(request: Request, { state, lease, propose }: RestartSituation): void {
     assert(request.deadlineMs === null, 'a request gets one promise');
     const restarting = state.host(this.#hostId)?.restarting;
@@ -138,7 +149,8 @@ export class RestartLease {
     }
   }
 
-  #go(request: Request, situation: RestartSituation): void {
+  /** Advances the request for this daemon's stop, and sets the state once its result is known. */
+  #advanceStop(request: Request, situation: RestartSituation): void {
     const { state, lease, isNeeded, nowMs, current } = situation;
     const { deadlineMs, id, cause } = request;
     if (deadlineMs !== null) {
@@ -155,10 +167,10 @@ export class RestartLease {
     else this.#state = 'unneeded';
   }
 
-  /** Whether the quorum goes with this host, and others still have to get their longer leases. */
+  /** Whether the quorum is lost with this host, and other hosts still have to get their longer leases. */
   #othersNeedTime({ state, voters, nowMs }: RestartSituation): boolean {
     const isCritical = voters.includes(this.#hostId) && losesQuorum(state, voters, this.#hostId);
-    if (!isCritical || (this.#state !== 'waiting' && this.#last?.deadlineMs == null)) return false;
+    if (!isCritical || (this.#state !== 'waiting' && this.#stopRequest?.deadlineMs == null)) return false;
     if (!othersAreCovered(state, this.#hostId)) {
       this.#coveredMs = null;
       return true;
@@ -177,13 +189,14 @@ export class RestartLease {
     propose('guestsOff', { type: 'hostRestartOver', hostId: this.#hostId, index: restarting.index, cause: 'off' });
   }
 
-  #stay(situation: RestartSituation): void {
+  /** While the daemon keeps running: holds a longer lease during planned work, and ends it afterwards. */
+  #coverWork(situation: RestartSituation): void {
     const { work, nowMs, lease } = situation;
-    let request = this.#meanwhile;
+    let request = this.#workRequest;
     if (work === undefined) {
-      this.#meanwhile = null;
+      this.#workRequest = null;
       this.#isStaying = !lease.endRestartLease();
-      if (!this.#isStaying) this.#return(situation);
+      if (!this.#isStaying) this.#reportBack(situation);
       return;
     }
     this.#isStaying = true;
@@ -191,12 +204,13 @@ export class RestartLease {
     const isHalfOver = request?.deadlineMs != null && 2 * nowMs > request.askedMs + request.deadlineMs;
     if (request === null || request.cause !== work || isHalfOver) {
       request = { id: `${this.#bootId}.${++this.#requests}`, askedMs: nowMs, cause: work, deadlineMs: null };
-      this.#meanwhile = request;
+      this.#workRequest = request;
     }
     if (request.deadlineMs === null) this.#pursue(request, situation);
   }
 
-  #return({ state, lease, isNeeded, propose }: RestartSituation): void {
+  /** Tells the cluster that this host's restart or shutdown is over, once no longer deadline can be in force. */
+  #reportBack({ state, lease, isNeeded, propose }: RestartSituation): void {
     const host = state.host(this.#hostId);
     const index = host?.restarting?.index ?? host?.shutdownIndex;
     if (index === undefined) return;

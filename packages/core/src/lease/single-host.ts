@@ -12,10 +12,13 @@ export function isSingleHost(state: ClusterState): boolean {
   return state.hostCount === 1 && inForce(state, 8);
 }
 
-/** Translates between the ends of leases and the deadlines of the fencing watchdog. One order is pending at a time. */
+/**
+ * Translates between the ends of leases and the deadlines of the fencing watchdog. One request to the watchdog is
+ * pending at a time.
+ */
 export class SingleHost {
   #isEndless: boolean;
-  /** The end of the lease for which the pending order has no deadline. */
+  /** The real end of the lease, for the pending request that has no deadline. */
   #pendingMs: number | undefined;
 
   /** `armedMs`: the watchdog's deadline when this run of the daemon began. */
@@ -28,7 +31,7 @@ export class SingleHost {
     return this.#isEndless;
   }
 
-  /** The deadline to order for a lease that ends at `endMs`. */
+  /** Returns the deadline to arm the watchdog with, for a lease that ends at `endMs`. */
   order(state: ClusterState, endMs: number): number {
     if (!isSingleHost(state)) return endMs;
     this.#isEndless = true;

@@ -1,7 +1,9 @@
 /**
- * Decides whether a host without a quorum may act on its own state. It may then start the VMs that stay with it, because no
- * other host gets such a VM before this one has confirmed its end. So the state must have every order that this host has
- * ever followed. A host follows only entries that it has stored, but a crash may set its applied state back.
+ * Decides whether a host without a quorum may act on its own state. It may then start the VMs that never fail over,
+ * because no other host gets such a VM before this host has confirmed its end.
+ *
+ * So the state must include every command that this host has ever acted on. A host acts only on entries that it has
+ * stored, but a crash may roll its applied state back.
  */
 
 import type { Command } from '../machine/command.ts';
@@ -19,7 +21,10 @@ import type { Replica } from './replica.ts';
  */
 export const ALONE_MS = { afterStart: 20_000, later: 3_000 } as const;
 
-/** Commands that never tell a host to stop a VM. Hosts and leaders propose them all the time, also as the quorum goes. */
+/**
+ * Commands that never tell a host to stop a VM. Hosts and leaders propose them all the time, even while the quorum is
+ * being lost.
+ */
 const HARMLESS: ReadonlySet<Command['type']> = new Set([
   ...(['hostReport', 'hostReachable', 'hostRestarting', 'hostRestartOver', 'vmReport', 'vmFailover'] as const),
   ...([
@@ -34,12 +39,15 @@ const HARMLESS: ReadonlySet<Command['type']> = new Set([
   ] as const),
 ]);
 
-/** One run of a host's daemon. Times are monotonic. */
+/** Tracks whether this run of the daemon may act alone. Times are monotonic. */
 export class Alone {
   readonly exclusion: Exclusion;
   readonly #consensus: Consensus;
   readonly #replica: Replica;
-  /** An earlier run may have applied the log up to here. 0 once this run is known to have missed no order. */
+  /**
+   * An earlier run may have applied the log up to here. 0 once the unapplied entries up to there are known to be
+   * harmless.
+   */
   #formerIndex: LogIndex;
   #judgedIndex: LogIndex | undefined;
   #fromMs: number | null = null;
@@ -58,12 +66,15 @@ export class Alone {
     return ((this.#mayAct && !this.exclusion.isSuspected) || this.#isOrdered) && !this.exclusion.forbids;
   }
 
-  /** Whether an operator answers for the other hosts being off, so that this host may give itself a lease. */
+  /** Whether an operator has declared the other hosts to be off, so that this host may give itself a lease. */
   get isOrdered(): boolean {
     return this.#isOrdered && !this.exclusion.forbids;
   }
 
-  /** The operator's order holds until the host has a leader. */
+  /**
+   * Handles an operator's order to run alone, which holds until the host has a leader, and signs that the cluster has
+   * excluded this host.
+   */
   handle(input: Extract<LoopInput, { type: 'runAlone' | 'refused' | 'excluded' }>, nowMs: number): void {
     if (input.type === 'runAlone') this.#isOrdered = true;
     else if (input.type === 'excluded') this.exclusion.superseded();
@@ -86,6 +97,7 @@ export class Alone {
     if (this.#mayAct && !this.#isOrdered) this.exclusion.warn(this.#replica.state);
   }
 
+  /** Whether the applied state has every entry that an earlier run may have acted on, apart from harmless ones. */
   #hasAllOrders(): boolean {
     const { index } = this.#consensus.applied;
     if (this.#formerIndex > index && this.#judgedIndex !== index) {

@@ -8,7 +8,10 @@ import type { ObjectRecordChange, RecordObject } from '../machine/state/record-c
 
 /** Longest time in ms that a change waits. Under load, more of them replace each other meanwhile. */
 export const APPLIED_WAIT_MS = { usual: 1_000, underLoad: 5_000 };
-/** Maximum number of records that wait. More would delay the round that writes them. Results are small, and half of their changes delete. */
+/**
+ * Maximum number of records that wait. More would delay the round that writes them. The results of requests have a
+ * higher limit: they are small, and half of their changes are deletions.
+ */
 export const APPLIED_RECORDS = { objects: 4_096, results: 12_000 };
 
 /** The waiting changes. */

@@ -39,13 +39,13 @@ export class CommitNotices {
     switch (message.type) {
       case 'MsgApp': {
         const announced = this.#announced.get(to) ?? 0;
-        const news = message.commit > announced;
-        if (message.entries.length === 0 && news && message.commit > (this.#awaited.get(to) ?? 0)) {
+        const isNewCommit = message.commit > announced;
+        if (message.entries.length === 0 && isNewCommit && message.commit > (this.#awaited.get(to) ?? 0)) {
           const old = this.#held.get(to)?.old ?? false;
           this.#held.set(to, { message, old });
           return;
         }
-        if (news) this.#announced.set(to, message.commit);
+        if (isNewCommit) this.#announced.set(to, message.commit);
         this.#held.delete(to);
         break;
       }

@@ -27,8 +27,11 @@ export interface CompactableLog {
   indexLeaving(bytes: number): LogIndex;
 }
 
-/** A cut removes at least the usual amount divided by this, so that a delayed log is not cut one entry at a time. */
-const LEAST_PART = 8;
+/**
+ * A compaction removes at least the usual amount divided by this, so that a lagging follower does not make it remove
+ * one entry at a time.
+ */
+const MIN_CUT_DIVISOR = 8;
 
 /** Decides about the compactions of one log. */
 export class Compaction {
@@ -55,14 +58,14 @@ export class Compaction {
     let limit = applied - lagEntries;
     if (log.bytes > lagBytes) limit = Math.max(limit, log.indexLeaving(lagBytes));
     const index = Math.min(target, Math.max(needed(), limit), applied);
-    const step = Math.max(1, Math.floor((compactAfterEntries - keepEntries) / LEAST_PART));
+    const step = Math.max(1, Math.floor((compactAfterEntries - keepEntries) / MIN_CUT_DIVISOR));
     // A few large entries exceed the limit, so removing even one helps.
     const least = tooLarge ? 1 : step;
     if (index - first + 1 >= least) {
       this.#notBefore = 0;
       return index;
     }
-    this.#notBefore = applied + (tooLarge ? Math.min(step, LEAST_PART) : step);
+    this.#notBefore = applied + (tooLarge ? Math.min(step, MIN_CUT_DIVISOR) : step);
     return undefined;
   }
 }

@@ -1,10 +1,11 @@
 /**
- * One host's part in the comparison of states (`docs/internals/decisions/state-comparison.md`). It sends no message of its own.
+ * One host's part in the comparison of states (`docs/internals/decisions/state-comparison.md`). It sends no message of
+ * its own.
  *
- * 1. The leader names its commit index on its messages, and relays repeat it on theirs. So a host knows that index before
- *    it learns of a later commit.
+ * 1. The leader names its commit index on its messages, and relays repeat it on theirs. So a host knows that index
+ *    before it learns of a later commit.
  * 2. Each host hashes its state at that index, and adds the hash to the renewals of its lease.
- * 3. At the end of the round, the leader compares the hashes. Only news go into the log.
+ * 3. At the end of the round, the leader compares the hashes. Only a changed result goes into the log.
  */
 import { compareStates } from '../control/state-comparison.ts';
 import type { Command } from '../machine/command.ts';
@@ -67,7 +68,7 @@ export class Comparisons {
     this.#parts = parts;
   }
 
-  /** An outgoing message, with the index or the hash that should ride on it. */
+  /** Adds the index to compare, or this host's hash, to an outgoing message. */
   attach(to: NodeId, message: PeerMessage): PeerMessage {
     if (message.type === 'leaseRenew') return this.#own === undefined ? message : { ...message, stateHash: this.#own };
     if (this.#nowMs >= this.#repeatUntilMs) return message;
@@ -151,7 +152,8 @@ export class Comparisons {
     if (this.#own !== undefined) this.reported(hostId, this.#own);
     const news = compareStates(state, this.#index, this.#hashes);
     if (news !== undefined) this.#parts.offer(news.type, news);
-    // It would decide on a wrong state, and send that to hosts that need a snapshot.
+    // A leader whose state is outvoted hands over. It would decide on a wrong state, and send that to hosts that need a
+    // snapshot.
     else if (isOutvoted(state.host(hostId))) this.#parts.handOver();
   }
 }

@@ -1,4 +1,7 @@
-/** What a confined host may propose. Its own loop checks this to give an answer, and the other hosts to enforce it. */
+/**
+ * Decides which commands a confined host may propose. The host's own loop checks this to answer its client, and the
+ * other hosts check it to enforce it.
+ */
 import { ERROR_CODES } from '../base/errors.ts';
 import type { Command, Proposal } from '../machine/command.ts';
 import { isDigestOf } from '../machine/command-digest.ts';
@@ -19,7 +22,10 @@ const OWN_ACTIONS: { readonly [T in Command['type']]?: string } = {
 };
 const REQUEST_ID_MAX = 64;
 
-/** The beginning of all request ids of a confined host. With any other id it could make others' commands look repeated. */
+/**
+ * The prefix of all request ids of a confined host. With any other id, it could make the commands of others look like
+ * duplicates.
+ */
 export function requestPrefix(hostId: NodeId): string {
   return `h${hostId}.`;
 }
@@ -27,10 +33,12 @@ export function requestPrefix(hostId: NodeId): string {
 function concernsOnly(host: Host, command: Command): boolean {
   if (OWN_ACTIONS[command.type] !== undefined) return 'name' in command && command.name === host.name;
   if (needsOf(command) !== 'host' || !('hostId' in command) || command.hostId !== host.id) return false;
-  // All hosts of a rollout would build the flake that it names.
+  // A confined host may not lock a rollout's flake, because all hosts of the rollout would build the flake that it
+  // names.
   return command.type !== 'rolloutReport' || command.report.type !== 'locked';
 }
 
+/** Whether a proposal's origin `by` names only this host's own socket, for this action on this host. */
 function isOwnSocket({ name }: Host, by: Stamp, action: string): boolean {
   const { principal, host, via = 'socket', object = name, action: named = action, ...others } = by;
   const isHere = principal === SOCKET_PRINCIPAL && host === name && via === 'socket';
@@ -52,15 +60,18 @@ export function mayComeFrom(
 }
 
 /** A command of this host's client. */
-interface Asked {
+interface ClientCommand {
   readonly requestId: string;
   readonly command: Command;
   readonly principal?: string;
   readonly permit?: Omit<Stamp, 'principal' | 'host'>;
 }
 
-/** The request id under which this host proposes a client's command, or the answer if the leader would not take it. */
-export function screenOwn(state: ClusterState, hostId: NodeId, asked: Asked): string | CommandResult {
+/**
+ * Returns the request id under which this host proposes a client's command. Returns the result instead if the command
+ * has already been applied, or if the leader would refuse it.
+ */
+export function screenOwn(state: ClusterState, hostId: NodeId, asked: ClientCommand): string | CommandResult {
   const { requestId: given, command, principal, permit } = asked;
   const host = state.host(hostId);
   if (host === undefined || host.removed !== undefined || !isConfined(state, hostId)) return given;

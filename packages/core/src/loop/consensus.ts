@@ -64,7 +64,9 @@ export interface ConsensusHost {
 /** Peer messages for the consensus. */
 export type ConsensusMessage = RaftPeerMessage | SnapshotChunk | SnapshotAck;
 
-/** Number of client proposal batches that a leader keeps in progress. While one commits, the next is on its way. */
+/**
+ * Maximum number of batches of client proposals that a leader has in flight. While one commits, the next is being sent.
+ */
 const BATCHES_UNDER_WAY = 2;
 
 /** Time in ms after which a write that is not durable yet counts as slow. */
@@ -102,7 +104,7 @@ export class Consensus {
   readonly #receiver = new SnapshotReceiver();
   readonly #compaction: Compaction;
   readonly #appliedWrites: AppliedWrites;
-  /** A commit index that has not been written yet. It goes with the next write. */
+  /** A commit index that has not been written yet. It is added to the next write. */
   #commitToWrite: HardState | undefined;
   /** A complete snapshot, from its arrival until the next flush. */
   #arrived: ReceivedSnapshot | null = null;
@@ -205,11 +207,12 @@ export class Consensus {
     return this.#replacing !== undefined || [...this.#writes.values()].some(({ snapshot }) => snapshot !== null);
   }
 
-  /** Stores other records at the applied index, in one write. The log, the term and the vote stay. */
+  /** Replaces all records at the applied index, in one write. The log, the term and the vote stay. */
   replaceRecords(changes: readonly RecordChange[]): void {
     // The waiting changes are of the former state.
     this.#appliedWrites.clear();
-    // The audit log would pass the commit index on first, and its completion would have the same token.
+    // Write a pending commit index separately. Otherwise the audit log would pass it on first, and that completion
+    // would have the same token.
     if (this.#commitToWrite !== undefined) this.#write({ sync: false });
     this.#replacing = this.#write({ applied: { meta: this.#applied, changes, replacesAll: true }, sync: true });
   }
@@ -479,7 +482,7 @@ export class Consensus {
 
   /** Drops old entries when it is time. */
   #compact(): void {
-    const index = this.#compaction.decide(this.#mirror, this.#applied.index, () => this.#needless());
+    const index = this.#compaction.decide(this.#mirror, this.#applied.index, () => this.#compactableIndex());
     if (index === undefined) return;
     const term = this.#mirror.term(index);
     this.#mirror.compact(index);
@@ -489,7 +492,7 @@ export class Consensus {
   }
 
   /** The highest index that no live follower needs any more. */
-  #needless(): LogIndex {
+  #compactableIndex(): LogIndex {
     let least = Number.POSITIVE_INFINITY;
     const first = this.#mirror.firstIndex();
     for (const [id, { match, state, pendingSnapshot }] of this.#node.status().progress) {

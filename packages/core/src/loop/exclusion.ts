@@ -1,14 +1,17 @@
 /**
- * Detects that the others have removed this host from the cluster while it was unreachable. Its VMs may run elsewhere by now, so
- * one refusal holds back their start. Users are told only after consistent answers, because a member may lack this host's new key, and
- * released builds also refuse a host that has joined without their knowledge.
+ * Detects that the others have removed this host from the cluster while it was unreachable. The evidence is a
+ * "refusal": a member rejects this host's stream as that of a non-member.
+ *
+ * The host's VMs may run elsewhere by now, so one refusal holds back their start. Users are told only after consistent
+ * answers, because a member may lack this host's new key, and released versions of n3xd also refuse a host that has
+ * joined without their knowledge.
  */
 import type { ClusterState } from '../machine/state/state.ts';
 import type { JournalPort } from '../ports/journal.ts';
 import type { ConfState, NodeId } from '../raft/types.ts';
 import { mayLead } from './peers.ts';
 
-/** Time in ms during which members must say so, without any contradiction. */
+/** Time in ms for which members must keep refusing this host, without contradiction, before its removal is certain. */
 const CERTAIN_MS = 3_000;
 
 /** The message for a host that is no longer a member, with the next steps. */
@@ -19,8 +22,9 @@ const HELD_BACK =
   'a member says that this host was removed, so it starts no VM without a quorum: bring the other hosts back, or run "n3xctl host run-alone" if they are all off';
 
 /**
- * Whether a host that speaks for this cluster has joined after this state, which then cannot tell whether it was removed. Ids
- * only grow, but a host that was lost in a recovery keeps its own. One whose return has expired is lost since a later time.
+ * Whether a host that speaks for this cluster joined after this state, which then cannot tell whether it was removed.
+ * Ids only grow, so a high id shows that. But a host that was lost in a recovery keeps its id, and counts too while it
+ * has been lost since that recovery. A host whose return has expired has a later time.
  */
 export function joinedLater(state: ClusterState, id: NodeId): boolean {
   const { nextHostId = 0, recoveries = [] } = state.cluster ?? {};
@@ -53,7 +57,9 @@ export class Exclusion {
     return this.#isCertain;
   }
 
-  /** Whether this host may have been removed. A confined agent's word counts only while no member accepts this host. */
+  /**
+   * Whether this host may have been removed. A confined agent's refusal counts only while no member accepts this host.
+   */
   get isSuspected(): boolean {
     return this.#trusted.size > 0 || (this.#refusals.size > 0 && this.#accepting.size === 0);
   }
@@ -76,7 +82,10 @@ export class Exclusion {
     this.#isCertain &&= this.#isOutvoted;
   }
 
-  /** A member says that this host is none. Most voters overrule the members that accept it, which may be behind or removed themselves. */
+  /**
+   * Records that a member has refused this host as a non-member. A majority of the voters overrules the members that
+   * accept it, which may be behind or removed themselves.
+   */
   refused(id: NodeId, state: ClusterState, conf: ConfState, nowMs: number): void {
     this.#voters = conf.voters;
     this.#refusals.set(id, { firstMs: this.#refusals.get(id)?.firstMs ?? nowMs, lastMs: nowMs });
@@ -89,7 +98,7 @@ export class Exclusion {
     this.#journal.log('error', 'cluster.takenOut', { cluster: state.cluster?.id, message: TAKEN_OUT });
   }
 
-  /** Call this while the host would act alone. Says once why it does not. */
+  /** Logs once why the host does not act alone. Call this while it otherwise would. */
   warn(state: ClusterState): void {
     if (this.#hasWarned || this.forbids || !this.isSuspected) return;
     this.#hasWarned = true;
@@ -113,6 +122,7 @@ export class Exclusion {
     this.#isCertain = false;
   }
 
+  /** Whether a majority of the voters has kept refusing this host for `CERTAIN_MS`. */
   get #isOutvoted(): boolean {
     const refusals = this.#voters.flatMap((id) => this.#refusals.get(id) ?? []);
     return 2 * refusals.filter(({ firstMs, lastMs }) => lastMs - firstMs >= CERTAIN_MS).length > this.#voters.length;

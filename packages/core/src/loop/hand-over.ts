@@ -1,6 +1,7 @@
 /**
- * The wish of a leader to hand over leadership, because it stops or its disk hangs. One attempt is not enough: Raft forgets who is active once per
- * election timeout, and the chosen host may be dead or may refuse to campaign.
+ * Hands leadership over to another voter, because the leader stops or its disk hangs. It retries, because one attempt
+ * is not enough: Raft forgets who is active once per election timeout, and the chosen host may be dead or may refuse to
+ * campaign.
  */
 import { NONE, type NodeId } from '../raft/types.ts';
 import type { Consensus } from './consensus.ts';
@@ -10,10 +11,11 @@ import { successor } from './successor.ts';
 export const HAND_OVER_MS = 2_000;
 
 /**
- * Whether the others commit what this leader cannot store. It cannot apply that either, so it answers no read and grants no lease.
- * If all disks are slow, nothing is committed without it, and another leader would be no better.
+ * Whether the followers have committed entries that this leader's slow disk has not stored. The leader cannot apply
+ * them either, so it answers no read and grants no lease. If all disks are slow, nothing is committed without the
+ * leader, and another one would be no better.
  */
-function isOutrun({ isLeader, isDiskSlow, node, applied }: Consensus): boolean {
+function lagsBehindCommit({ isLeader, isDiskSlow, node, applied }: Consensus): boolean {
   return isLeader && isDiskSlow && node.committed > applied.index;
 }
 
@@ -35,7 +37,7 @@ export class HandOver {
   /** Makes another attempt if none is in progress. Call it before Raft's own tick, which may forget who is active. */
   tick(consensus: Consensus, nowMs: number): void {
     if (!consensus.isLeader) this.#untilMs = Number.NEGATIVE_INFINITY;
-    if (nowMs >= this.#untilMs && !isOutrun(consensus)) return;
+    if (nowMs >= this.#untilMs && !lagsBehindCommit(consensus)) return;
     const { progress, leadTransferee } = consensus.node.status();
     if (leadTransferee !== NONE) return;
     const next = successor(progress, consensus.applied.confState.voters, this.#hostId);

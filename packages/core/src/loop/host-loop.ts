@@ -87,7 +87,7 @@ export class HostLoop {
   #nowMs = 0;
   #wallMs = 0;
   #readSequence = 1;
-  /** Reads for leases and relays. On a busy server, one is always in progress. */
+  /** The number of reads in progress for leases and relays. On a busy server, one is always in progress. */
   #proofs = 0;
   /** Whether the state includes everything that was committed when this host last found a leader. */
   #current: 'no' | 'asked' | 'yes' = 'no';
@@ -304,7 +304,7 @@ export class HostLoop {
         this.#consensus.stored(input.token, input.outcome);
         return;
       case 'command':
-        this.#asked(input);
+        this.#clientCommand(input);
         return;
       case 'read':
         this.#readFor(input.id, input.deadlineMs);
@@ -365,7 +365,8 @@ export class HostLoop {
     this.#overload.tick(nowMs);
     this.#succession.tick(this.#consensus, this.state, this.#leases.areLate, nowMs);
     this.#consensus.tick(nowMs);
-    // A tick may apply entries, and a list of a past state needs all changes up to the present one.
+    // Publish now, because a tick may apply entries, and listing a past state needs all changes up to the present
+    // state.
     this.#publish();
     this.#relays.tick(nowMs, this.#leader);
     this.#judgeQuorum();
@@ -388,7 +389,7 @@ export class HostLoop {
     this.#resyncTarget.tick(nowMs);
   }
 
-  #asked(input: Extract<LoopInput, { type: 'command' }>): void {
+  #clientCommand(input: Extract<LoopInput, { type: 'command' }>): void {
     const screened = screenOwn(this.state, this.#options.hostId, input);
     if (typeof screened === 'string') this.#commands.add(input, screened, this.#nowMs);
     else this.#ports.client.commandDone(input.id, { type: 'result', result: screened });
@@ -449,6 +450,7 @@ export class HostLoop {
     else if (this.#current === 'no') this.#askCurrent();
   }
 
+  /** Starts the linearizable read that confirms that the state is current. */
   #askCurrent(): void {
     this.#current = 'asked';
     this.#read(Number.POSITIVE_INFINITY, (outcome) => {
@@ -457,7 +459,7 @@ export class HostLoop {
     });
   }
 
-  /** Reads what is committed now. */
+  /** Starts a linearizable read. */
   #read(deadlineMs: number, done: (outcome: ReadOutcome) => void): void {
     this.#reads.add({ deadlineMs, receivedAtMs: this.#nowMs, done });
   }
@@ -468,6 +470,7 @@ export class HostLoop {
     this.#reads.add({ deadlineMs, receivedAtMs: this.#nowMs, done, id });
   }
 
+  /** Starts a linearizable read for the loop itself, which does not count as a pending request. */
   #prove(done: (outcome: ReadOutcome) => void): void {
     this.#proofs++;
     this.#read(this.#nowMs + PROOF_MS, (outcome) => {

@@ -1,6 +1,8 @@
 /**
- * Decides which peers this host talks to: the members in its state, and members that others have introduced while the
- * state is older. In the same way it decides which of them may lead, and which use a relay.
+ * Decides which peers this host talks to, which of them may lead, and which use a relay.
+ *
+ * An "introduction" is another host's list of the members, as of a log index. The peers are the members in this host's
+ * state, and those of an introduction while that is newer than the state.
  */
 
 import { same } from '../machine/state/difference.ts';
@@ -18,10 +20,10 @@ import { DIRECT, type Topology, topologyOf } from './relay/topology.ts';
  * arrive, but not forever, in case the index in it was wrong.
  */
 const INTRODUCTION_MS = 600_000;
-/** Least time in ms between two rounds of {@link Introductions.askAround}. */
+/** Minimum time in ms between two rounds of {@link Introductions.askAround}. */
 const ASK_MS = 1_000;
 
-/** Peers that were found to be allowed to lead, and by which state. Every message asks for that. */
+/** A cache of the peers that may lead, with the state that it is valid for. Every message needs this check. */
 interface Allowed {
   readonly state: ClusterState;
   readonly version: number;
@@ -78,10 +80,10 @@ export class Introductions {
   }
 
   /** Updates the topology, and returns whether it has changed. For this host itself, a later introduction decides. */
-  #arrange(state: ClusterState): boolean {
+  #updateTopology(state: ClusterState): boolean {
     const { hostId, directHosts } = this.#options;
     const before = this.#topology;
-    const ahead = this.#ahead(state);
+    const ahead = this.#newerIntroduction(state);
     let next = topologyOf(state, this.#conf(), directHosts);
     if (ahead?.isRelayed) next = { relayed: new Set([hostId]), relays: ahead.members.map(({ id }) => id) };
     else if (ahead !== null && next.relayed.has(hostId)) {
@@ -95,7 +97,7 @@ export class Introductions {
 
   /** Whether a peer may act as leader or candidate, by the state or by a later introduction. */
   mayLead(state: ClusterState, id: NodeId): boolean {
-    const introduced = this.#ahead(state);
+    const introduced = this.#newerIntroduction(state);
     if (introduced !== null) return introduced.leaders?.includes(id) ?? true;
     const conf = this.#conf();
     if (this.#allowed?.state !== state || this.#allowed.version !== state.version || this.#allowed.conf !== conf)
@@ -108,21 +110,25 @@ export class Introductions {
   }
 
   /**
-   * Whether this host still needs the vote of a peer that an introduction has as an agent. Its log may have the change of voters,
-   * without the knowledge that it is committed. Only an election under the former voters tells it so. A host with a shorter log cannot win.
+   * Whether this host still needs the vote of a peer that an introduction lists as an agent. This host's log may have
+   * the change of voters without knowing that it is committed, and only an election under the former voters can tell it
+   * so. A host with a shorter log cannot win.
    */
   needsVoteOf(state: ClusterState, id: NodeId, lastIndex: LogIndex): boolean {
-    return lastIndex >= (this.#ahead(state)?.index ?? 0) && mayLead(state, this.#conf(), id);
+    return lastIndex >= (this.#newerIntroduction(state)?.index ?? 0) && mayLead(state, this.#conf(), id);
   }
 
-  /** Tells the hosts that may lead what this host knows. They answer if they know better. */
+  /**
+   * Sends this host's members to the hosts that may lead. They answer if their state is newer and has other such hosts.
+   */
   askAround(state: ClusterState, nowMs: number): void {
     if (nowMs - this.#askedAtMs < ASK_MS) return;
     this.#askedAtMs = nowMs;
     for (const id of this.#leaders(state) ?? []) if (id !== this.#options.hostId) this.introduce(state, id);
   }
 
-  #ahead(state: ClusterState): Introduced | null {
+  /** Returns the introduction, if it is newer than the state. */
+  #newerIntroduction(state: ClusterState): Introduced | null {
     return this.#introduced !== null && this.#introduced.index > state.index ? this.#introduced : null;
   }
 
@@ -137,7 +143,8 @@ export class Introductions {
     if (index < state.index && leaders !== undefined && leaders.join() !== this.#leaders(state)?.join()) {
       this.introduce(state, from);
     }
-    // A host may correct its own introduction, whose index may have been wrong, even if that has it as an agent.
+    // A host may correct its own introduction, whose index may have been wrong, even if that introduction lists it as
+    // an agent.
     const corrects = this.#introduced?.from === from && this.#introduced.index > index;
     if (!mayLead(state, this.#conf(), from) || !(corrects || this.mayLead(state, from))) return;
     const known = corrects ? null : this.#introduced;
@@ -165,20 +172,23 @@ export class Introductions {
       conf,
       isGuarded(state),
       state.cluster?.commandFormat,
-      this.#ahead(state),
+      this.#newerIntroduction(state),
     ];
     if (from.every((part, at) => part === this.#from[at])) return;
     this.#from = from;
     const peers = peersOf(state, conf, hostId, bootstrapPeers, this.#introduced);
     const known = { peers, leaders: this.#leaders(state)?.join() };
-    if (!this.#arrange(state) && same(known, this.#known)) return;
+    if (!this.#updateTopology(state) && same(known, this.#known)) return;
     this.#known = known;
     this.#setPeers();
     const { relayed } = this.#topology;
     for (const { id } of peers) if (!relayed.has(id)) this.greet(state, id);
   }
 
-  /** Introduces the members to a peer that has not asked. An agent behind a relay has no news for anybody. */
+  /**
+   * Introduces the members to a peer that has not asked. An agent behind a relay does not, because its state is never
+   * the newer one.
+   */
   greet(state: ClusterState, to: NodeId): void {
     if (!this.#topology.relayed.has(this.#options.hostId)) this.introduce(state, to);
   }

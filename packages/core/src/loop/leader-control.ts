@@ -27,7 +27,7 @@ import type { Overload } from './overload.ts';
 import type { OwnProposals } from './own-proposals.ts';
 import type { LastHeard } from './peers.ts';
 
-/** One subject of the leader's work. */
+/** A controller for one area of the leader's work. */
 interface Controller {
   plan(state: ClusterState, nowMs: number, view: LeaderView): readonly Decision[];
   /** Forgets what it knew as leader. */
@@ -100,7 +100,7 @@ export class LeaderControl {
     this.#dirty = true;
   }
 
-  /** A relay has heard from an agent. For a joining one, this replaces the leader's own stream. */
+  /** Records that a relay has heard from an agent. For a joining agent, this counts as an open stream to the leader. */
   reported(state: ClusterState, id: NodeId, applied: LogIndex, nowMs: number): void {
     this.relayed.reported(id, applied, nowMs);
     if (state.host(id)?.membership === 'joining') this.stream(id, true);

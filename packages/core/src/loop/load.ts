@@ -3,7 +3,7 @@
  * (`docs/internals/decisions/load.md`).
  */
 
-/** Ticks in a row that make a load, so that one burst delays nothing. */
+/** The load must last for this many ticks in a row, so that one burst delays nothing. */
 const TICKS = 2;
 
 /** Counts committed entries and rounds of reads. */

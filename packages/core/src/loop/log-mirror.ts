@@ -68,7 +68,7 @@ export class LogMirror implements RaftStorage {
   indexLeaving(bytes: number): LogIndex {
     let index = this.firstIndex() - 1;
     let left = this.#bytes;
-    for (const entry of this.#held(index + 1, this.lastIndex())) {
+    for (const entry of this.#entriesIn(index + 1, this.lastIndex())) {
       if (left <= bytes) break;
       left -= entryBytes(entry);
       index = entry.index;
@@ -81,7 +81,8 @@ export class LogMirror implements RaftStorage {
     const [first] = entries;
     if (first === undefined) return;
     const kept = this.firstIndex();
-    for (const entry of this.#held(Math.max(first.index, kept), this.lastIndex())) this.#bytes -= entryBytes(entry);
+    for (const entry of this.#entriesIn(Math.max(first.index, kept), this.lastIndex()))
+      this.#bytes -= entryBytes(entry);
     for (const entry of entries) if (entry.index >= kept) this.#bytes += entryBytes(entry);
     this.#log.append(entries);
   }
@@ -94,12 +95,12 @@ export class LogMirror implements RaftStorage {
 
   /** Drops entries up to and including `index`. */
   compact(index: LogIndex): void {
-    for (const entry of this.#held(this.firstIndex(), index)) this.#bytes -= entryBytes(entry);
+    for (const entry of this.#entriesIn(this.firstIndex(), index)) this.#bytes -= entryBytes(entry);
     this.#log.compact(index);
   }
 
   /** Entries from `low` up to and including `last`. */
-  #held(low: LogIndex, last: LogIndex): readonly Entry[] {
+  #entriesIn(low: LogIndex, last: LogIndex): readonly Entry[] {
     return low > last ? [] : this.#log.entries(low, last + 1, Number.MAX_SAFE_INTEGER);
   }
 }

@@ -41,9 +41,15 @@ export interface LoopOptions extends CompactionOptions {
   readonly reads: 'quorum' | 'lease';
   /** Ticks between two runs of the leader's controllers when nothing has changed. */
   readonly controlTicks: number;
-  /** Entries and rounds of reads per tick from which on a host is under load (`load.ts`). The simulator lowers it. */
+  /**
+   * Number of entries and rounds of reads per tick at which a host counts as under load (`load.ts`). The simulator
+   * lowers it.
+   */
   readonly loadPerTick: number;
-  /** Maximum number of hosts of a cluster in which agents follow the leader itself. The same on all hosts; the simulator lowers it. */
+  /**
+   * Maximum number of hosts at which agents still follow the leader directly, without a relay. The same on all hosts;
+   * the simulator lowers it.
+   */
   readonly directHosts: number;
   /** Command formats that this build reads. The simulator uses others to act as older and newer builds. */
   readonly commandFormats: FormatRange;

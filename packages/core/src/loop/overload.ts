@@ -4,10 +4,12 @@
  */
 import type { JournalPort } from '../ports/journal.ts';
 
-/** Lateness in ms from which on a host is overloaded, and the most that it remembers. */
+/** The accumulated lateness in ms at which a host is overloaded, and the maximum that can accumulate. */
 const OVERLOADED_MS = 2_000;
-const KEPT_MS = 4_000;
-/** Maximum lateness in ms of one tick. A single pause, such as a suspension, is no overload. */
+const LATE_MAX_MS = 4_000;
+/**
+ * Maximum lateness in ms that one tick adds, so that a single pause, such as a suspension, does not count as overload.
+ */
 const PAUSE_MS = 1_500;
 
 /** The lateness of one loop. It grows while more than half of the ticks are missing. */
@@ -23,7 +25,7 @@ export class Overload {
     this.#journal = journal;
   }
 
-  /** It ends when punctual ticks have made up for all lateness. */
+  /** Whether the host is overloaded. That ends when punctual ticks have made up for all lateness. */
   get isOn(): boolean {
     return this.#isOn;
   }
@@ -31,7 +33,7 @@ export class Overload {
   tick(nowMs: number): void {
     const gapMs = nowMs - (this.#lastMs ?? nowMs);
     this.#lastMs = nowMs;
-    this.#lateMs = Math.min(KEPT_MS, Math.max(0, this.#lateMs + Math.min(PAUSE_MS, gapMs - 2 * this.#tickMs)));
+    this.#lateMs = Math.min(LATE_MAX_MS, Math.max(0, this.#lateMs + Math.min(PAUSE_MS, gapMs - 2 * this.#tickMs)));
     const isOn = this.#isOn ? this.#lateMs > 0 : this.#lateMs >= OVERLOADED_MS;
     if (isOn === this.#isOn) return;
     this.#isOn = isOn;

@@ -6,7 +6,10 @@ import type { Command } from '../machine/command.ts';
 import type { CommandResult } from '../machine/command-result.ts';
 import { Refusals } from './refusals.ts';
 
-/** A command that waits frees its slot, so more can be refused than be in progress. */
+/**
+ * The refusals to remember, per command that may be in progress. A refused command frees its slot, so there can be more
+ * refusals than slots.
+ */
 const REFUSALS_PER_SLOT = 8;
 
 /** A command of the loop itself, ready to be proposed. */

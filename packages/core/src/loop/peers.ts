@@ -17,18 +17,19 @@ export interface Introduced {
   readonly isRelayed?: true;
 }
 
-function votes({ voters, votersOutgoing }: ConfState, id: NodeId): boolean {
+function isVoter({ voters, votersOutgoing }: ConfState, id: NodeId): boolean {
   return voters.includes(id) || votersOutgoing.includes(id);
 }
 
 /**
- * Whether nobody talks to a removed host any more. Its record may stay much longer, until its lease has ended. A
- * compromised voter is cut off before it has lost its vote, unless the others need it for that change.
+ * Whether the others have stopped talking to a removed host. Its record may stay much longer, until its lease has
+ * ended. A compromised voter is cut off even before it has lost its vote, unless the others need it to commit that
+ * change.
  */
 function isCutOff(state: ClusterState, conf: ConfState, id: NodeId): boolean {
   const removed = state.host(id)?.removed;
   if (removed === undefined) return false;
-  if (!votes(conf, id)) return true;
+  if (!isVoter(conf, id)) return true;
   const stays = (voter: NodeId): boolean => {
     const host = state.host(voter);
     return host?.reachable === true && host.removed === undefined;
@@ -40,7 +41,7 @@ function isCutOff(state: ClusterState, conf: ConfState, id: NodeId): boolean {
 
 /** Whether a host may act as leader or candidate. A voter that became an agent may, until it has lost its vote. */
 export function mayLead(state: ClusterState, conf: ConfState, id: NodeId): boolean {
-  return !isConfined(state, id) || (votes(conf, id) && !isCutOff(state, conf, id));
+  return !isConfined(state, id) || (isVoter(conf, id) && !isCutOff(state, conf, id));
 }
 
 /** The members in the state. A host that was lost in a recovery is not a member until it has joined again. */

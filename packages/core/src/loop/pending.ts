@@ -25,7 +25,7 @@ export interface PendingCommand {
 
 /** A read that waits for its index. */
 export interface PendingRead {
-  /** By which a client may cancel it. The loop's own reads have none. */
+  /** The id by which a client may cancel the read. The loop's own reads have none. */
   readonly id?: number;
   readonly deadlineMs: number;
   readonly receivedAtMs: number;

@@ -7,9 +7,9 @@ import type { LogIndex, Term } from '../raft/types.ts';
 import type { PeerMessage } from '../wire/peer-message.ts';
 
 /**
- * How far a peer can be ahead, in terms or in entries. A host that campaigns twice a second needs 68 years for that. A
- * faulty host that leaps this far with every message needs two million messages to exhaust the range. A host that was
- * away while a faulty one drove the others further than this stays out, and has to join again.
+ * Maximum number of terms or entries by which a peer can be ahead. A host that campaigns twice a second needs 68 years
+ * to get that far. A faulty host that leaps this far with every message needs two million messages to exhaust the
+ * range. A host that was away while a faulty one drove the others further than this stays out, and has to join again.
  */
 export const LEAP_MAX = 2 ** 32;
 

@@ -1,6 +1,9 @@
 /**
- * Under load, a leader needs only its fastest followers for a quorum. The others get their entries once per tick, in one
- * message. Each tick begins with a race between all of them. This only delays and joins messages, so Raft stays safe.
+ * Under load, a leader sends entries at once only to the fastest followers that make a quorum. The others get their
+ * entries once per tick, in one message.
+ *
+ * Each tick begins with a "race": all followers get the messages, and the first to answer are the "winners". This only
+ * delays and merges messages, so Raft stays safe.
  */
 import { entriesSize } from '../raft/entry-size.ts';
 import type { ConfState, Entry, LogIndex, Message, MsgApp, MsgHeartbeat, NodeId } from '../raft/types.ts';
@@ -11,7 +14,10 @@ const HELD_MAX = { bytes: 256 * 1024, messages: 64 };
 /** Wake-ups between two checks of the winners. A synced write must fit in between. */
 const CHECK_WAKES = 2;
 
-/** The first followers to answer for entries, or for reads. A slow disk delays only the former. */
+/**
+ * A race for writes, or for reads. They are separate, because a slow disk delays only writes. `goal` is the index or
+ * read context that a winner must acknowledge.
+ */
 interface Race<Goal> {
   goal?: Goal;
   readonly winners: NodeId[];
@@ -36,11 +42,11 @@ export class QuorumFirst {
   readonly #send: (message: Message) => void;
   readonly #appends = new Map<NodeId, HeldAppend>();
   readonly #heartbeats = new Map<NodeId, MsgHeartbeat>();
-  /** Followers on which a client has waited during this tick. */
+  /** Followers at which a client has waited during this tick. Their messages are not held back. */
   readonly #asking = new Set<NodeId>();
   /** Wake-ups since the last check. */
   #wakes = 0;
-  /** Unset while everything passes. */
+  /** Undefined while no message is held back. */
   #races: { voters: readonly NodeId[]; needed: number; writes: Race<LogIndex>; reads: Race<string> } | undefined;
 
   constructor(send: (message: Message) => void) {
@@ -52,7 +58,7 @@ export class QuorumFirst {
     return this.#appends.size + this.#heartbeats.size > 0;
   }
 
-  /** Sends all held messages. With a configuration, new races begin. Without one, everything passes from now on. */
+  /** Sends all held messages. With a configuration, new races begin. Without one, nothing is held back from now on. */
   restart(conf?: ConfState): void {
     if (this.#races !== undefined) {
       for (const to of [...this.#appends.keys(), ...this.#heartbeats.keys()]) this.#release(to);
@@ -107,7 +113,10 @@ export class QuorumFirst {
     }
   }
 
-  /** If a winner is silent, it has failed or the load has ended. Either way the others must not wait any longer. */
+  /**
+   * Ends the races if a winner has gone silent. It has failed or the load has ended, so the others must not wait any
+   * longer.
+   */
   wake(): void {
     if (this.#races === undefined || ++this.#wakes < CHECK_WAKES) return;
     this.#wakes = 0;

@@ -32,7 +32,7 @@ export class QuorumView {
   leader({ leader, isLeader }: Pick<Consensus, 'leader' | 'isLeader'>, nowMs: number): NodeId {
     if (isLeader || leader === NONE) return leader;
     const silentMs = nowMs - (this.#heard.at(leader) ?? Number.NEGATIVE_INFINITY);
-    return silentMs <= 2 * this.#window ? leader : NONE;
+    return silentMs <= 2 * this.#electionMs ? leader : NONE;
   }
 
   /**
@@ -41,14 +41,14 @@ export class QuorumView {
    */
   update(consensus: Pick<Consensus, 'leader' | 'isLeader' | 'applied'>, leader: NodeId, nowMs: number): void {
     const hasQuorum = consensus.isLeader
-      ? this.#heard.quorum(consensus.applied.confState, this.#options.hostId, nowMs - this.#window)
+      ? this.#heard.quorum(consensus.applied.confState, this.#options.hostId, nowMs - this.#electionMs)
       : leader !== NONE;
     if (hasQuorum) this.#missingSinceMs = null;
     else this.#missingSinceMs ??= nowMs;
   }
 
   /** An election timeout, in ms. */
-  get #window(): number {
+  get #electionMs(): number {
     return this.#options.electionTicks * this.#options.tickMs;
   }
 }

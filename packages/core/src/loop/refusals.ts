@@ -11,14 +11,17 @@ import type { ClusterState } from '../machine/state/state.ts';
 import { clip } from '../machine/state/transaction.ts';
 import { REFUSAL_TEXT_MAX } from '../model/cluster/refusal.ts';
 
-/** So many refusals in a row may be lost races, and cause no delay. */
+/** Up to this many refusals in a row may be lost races, and cause no delay. */
 const RACES_MAX = 4;
 const DELAYS: BackoffLimits = [250, 10_000];
-/** Longest delay in ms for a command that differs from the refused one. Its controller may have found another way. */
+/**
+ * Maximum delay in ms for a command that differs from the refused one, because its controller may have found another
+ * solution.
+ */
 const CHANGED_MS = 1_000;
-/** After so many refusals in a row, users get a warning. */
-const LASTING = 10;
-/** After so many ms without a refusal, the controller no longer wants the command. */
+/** After this many refusals in a row, users get a warning. */
+const WARN_AFTER_REFUSALS = 10;
+/** After this many ms without a refusal, the controller is taken to no longer want the command. */
 const FORGET_MS = 30_000;
 
 /** The last refusal of a decision. */
@@ -57,14 +60,17 @@ export class Refusals {
     return waitedMs < CHANGED_MS || same(command, last.command);
   }
 
-  /** Forgets old refusals. Returns a command if the host's record does not show the first lasting one, or shows an ended one. */
+  /**
+   * Forgets old refusals. Returns a `hostRefusal` command if the host's record must change: to show the first lasting
+   * refusal, or to drop one that has ended.
+   */
   review(state: ClusterState, hostId: number, nowMs: number): Command | undefined {
     const shown = state.host(hostId)?.refusal;
     if (shown === undefined && this.#refused.size === 0) return undefined;
     for (const [key, { atMs }] of this.#refused) if (nowMs - atMs >= FORGET_MS) this.#refused.delete(key);
     if (!inForce(state, 7)) return undefined;
     for (const [key, { count, error }] of this.#refused) {
-      if (count < LASTING) continue;
+      if (count < WARN_AFTER_REFUSALS) continue;
       const work = clip(key, REFUSAL_TEXT_MAX);
       if (shown?.work === work && shown.code === error.code) return undefined;
       const refusal = { work, code: error.code, message: clip(error.message, REFUSAL_TEXT_MAX) };

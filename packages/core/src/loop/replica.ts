@@ -7,10 +7,10 @@ import { ERROR_CODES, N3xError } from '../base/errors.ts';
 import { applyConfState, applyEmpty, applyProposal } from '../machine/apply.ts';
 import { auditLineFor } from '../machine/audit-line.ts';
 import { ACTOR_SINCE, type Command, PERMIT_SINCE, type Proposal } from '../machine/command.ts';
-import { unreadable } from '../machine/command-format.ts';
+import { newerFormatError } from '../machine/command-format.ts';
 import type { CommandResult } from '../machine/command-result.ts';
 import { writtenIn } from '../machine/fields-since.ts';
-import { reads } from '../machine/format-range.ts';
+import { supportsFormat } from '../machine/format-range.ts';
 import { type DecodedProposal, encodeProposal } from '../machine/proposal-codec.ts';
 import { STATE_LIMITS } from '../machine/state/history.ts';
 import type { RecordChange } from '../machine/state/record.ts';
@@ -39,7 +39,7 @@ export interface ReplicaParts {
 }
 
 /** A command with the other fields of its proposal. */
-interface Asked {
+interface CommandToEncode {
   readonly requestId: string;
   readonly command: Command;
   /** The user behind the command; absent when a host acts on its own. */
@@ -79,8 +79,8 @@ export class Replica {
   }
 
   /**
-   * Applies `entries` to a snapshot, without any effect on this replica, its clients or the audit log. `changes` lead from
-   * no records to the new state. No entry may be a configuration change.
+   * Applies `entries` to a snapshot, without any effect on this replica, its clients or the audit log. The returned
+   * `changes` build the new state from an empty store. No entry may be a configuration change.
    */
   rebuild(
     index: number,
@@ -99,7 +99,7 @@ export class Replica {
     }
   }
 
-  /** Goes on with another state at the same index. */
+  /** Replaces the state with another one at the same index. */
   replace(state: ClusterState): void {
     assert(state.index === this.#state.index, `a state at ${state.index} replaces the one at ${this.#state.index}`);
     this.#state = state;
@@ -161,7 +161,7 @@ export class Replica {
   }
 
   /** Encodes a command as the payload of an entry, in the format in force. */
-  encode({ requestId, command, principal, permit, atMs }: Asked): Uint8Array {
+  encode({ requestId, command, principal, permit, atMs }: CommandToEncode): Uint8Array {
     const format = this.#formatInForce;
     const host = this.#state.host(this.#parts.options.hostId)?.name ?? 'unknown';
     const hasActor = principal !== undefined && format >= ACTOR_SINCE;
@@ -172,7 +172,7 @@ export class Replica {
 
   /** The error for a client whose command cannot be written now; undefined when it can. */
   unreadable(command: Command): CommandResult | undefined {
-    return this.#state.cluster === undefined ? undefined : unreadable(this.#state, this.#formatInForce, command);
+    return this.#state.cluster === undefined ? undefined : newerFormatError(this.#state, this.#formatInForce, command);
   }
 
   /** A peer's proposal, if this host and every voter can read it. A faulty build might send another format. */
@@ -188,7 +188,7 @@ export class Replica {
 
   /** Stops before the first entry of a format that came into force while this host was away. */
   #stopUnlessReadable({ cluster, index }: ClusterState): void {
-    if (cluster === undefined || reads(this.#parts.options.commandFormats, cluster.commandFormat)) return;
+    if (cluster === undefined || supportsFormat(this.#parts.options.commandFormats, cluster.commandFormat)) return;
     stop(index, cluster.commandFormat);
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Gives a host whose state differs a fresh one. The source begins the transfer, because a wrong state may have refused the
- * request. The host replays its own log on the snapshot, and replaces only its records. Raft notices nothing.
+ * Replaces the state of a host that has diverged from the others. The source begins the transfer, because the diverged
+ * state may have refused the request for it. The host replays its own log on the received snapshot, and replaces only
+ * its records. Raft notices nothing.
  */
 import { type BackoffLimits, backoffDelay } from '../base/backoff.ts';
 import type { Command } from '../machine/command.ts';
@@ -75,6 +76,7 @@ export class ResyncSource {
     }
   }
 
+  /** Whether this host is the source that must send its state to `host`. */
   #serves(host: Host | undefined): boolean {
     if (host?.divergence === undefined || !host.reachable) return false;
     const { hostId, replica } = this.#parts;
@@ -99,11 +101,11 @@ interface Incoming {
   readonly complete: ReceivedSnapshot | null;
 }
 
-/** The side of the host that takes a state. */
+/** The side of the diverged host, which receives a state. */
 export class ResyncTarget {
   readonly #parts: ResyncParts;
   #incoming: Incoming | undefined;
-  /** Index of the request that this host has obeyed, until the log knows that. */
+  /** Index of the resync request that this host has carried out, until the log records that. */
   #obeyed: LogIndex | undefined;
   #nowMs = 0;
 
@@ -138,7 +140,10 @@ export class ResyncTarget {
     } else if (nowMs - heardMs >= GIVE_UP_MS) this.#incoming = undefined;
   }
 
-  /** Returns the reason if the snapshot is of no use. Its source then sends a later one. */
+  /**
+   * Replaces the state with the snapshot, brought up to date. Returns the reason if the snapshot is of no use; its
+   * source then sends a later one.
+   */
   #install({ from, snapshot, records }: ReceivedSnapshot): string | undefined {
     const { hostId, consensus, replica, journal } = this.#parts;
     const isCurrent = snapshot.index === consensus.applied.index;

@@ -7,11 +7,11 @@ import type { Consensus } from './consensus.ts';
 import type { Introductions } from './introductions.ts';
 import type { Replica } from './replica.ts';
 
-/** Least time in ms between two lines in the journal about the same peer. */
+/** Minimum time in ms between two lines in the journal about the same peer. */
 const QUIET_MS = 10_000;
-/** Least time in ms between two elections that followers without a vote force on this host. */
+/** Minimum time in ms between two elections that followers without a vote force on this host. */
 const DEPOSE_MS = 60_000;
-/** Maximum step by which they raise the term. */
+/** Maximum step by which such a follower can raise the term. */
 const TERMS_MAX = 1024;
 
 /** The parts of a loop that the checks need. */
@@ -29,7 +29,7 @@ export interface Arrived {
   readonly message: PeerMessage;
 }
 
-function capped(message: Message, ownTerm: number): Message {
+function withCappedTerm(message: Message, ownTerm: number): Message {
   return { ...message, term: Math.min(message.term, ownTerm + TERMS_MAX) };
 }
 
@@ -55,7 +55,7 @@ export class Screening {
     if (message.type === 'members' || message.type === 'leaseRenew' || message.type === 'snapshotAck') return message;
     if (message.type === 'subscribe') return message;
     if (message.type === 'resync' && message.message.type === 'snapshotAck') return message;
-    const passed = message.type === 'raft' ? this.#ofFollower(from, message.message, nowMs) : undefined;
+    const passed = message.type === 'raft' ? this.#screenFollower(from, message.message, nowMs) : undefined;
     if (passed !== undefined) return { type: 'raft', message: passed };
     const type = message.type === 'raft' ? message.message.type : message.type;
     this.#log('loop.messageRefused', from, { type }, nowMs);
@@ -64,7 +64,8 @@ export class Screening {
     return undefined;
   }
 
-  #ofFollower(from: NodeId, message: Message, nowMs: number): Message | undefined {
+  /** Returns the Raft message if a peer that may not lead is allowed to send it. */
+  #screenFollower(from: NodeId, message: Message, nowMs: number): Message | undefined {
     if (message.type === 'MsgReadIndex') {
       return message.from === from && message.term === 0 && message.context.startsWith(`${from}.`)
         ? message
@@ -75,7 +76,7 @@ export class Screening {
     if (message.type === 'MsgPreVoteResp' || message.type === 'MsgVoteResp') {
       const isCandidate = role === 'preCandidate' || role === 'candidate';
       return isCandidate && introductions.needsVoteOf(replica.state, from, lastIndex)
-        ? capped(message, term)
+        ? withCappedTerm(message, term)
         : undefined;
     }
     if (message.type !== 'MsgAppResp' && message.type !== 'MsgHeartbeatResp') return undefined;
@@ -83,9 +84,10 @@ export class Screening {
     // A former voter may be ahead in terms. It follows again only after an election in a later term.
     if (role !== 'leader' || nowMs - this.#deposedAtMs < DEPOSE_MS) return undefined;
     this.#deposedAtMs = nowMs;
-    return capped(message, term);
+    return withCappedTerm(message, term);
   }
 
+  /** Keeps those entries of a proposal that their sender may propose. */
   #proposals(
     { from, peerId }: Arrived,
     message: Extract<Message, { type: 'MsgProp' }>,

@@ -10,7 +10,10 @@ import { type ConfState, NONE, type NodeId, type Term } from '../raft/types.ts';
 import type { SlowLeaderMessage } from '../wire/peer-message.ts';
 import type { LoopOptions } from './options.ts';
 
-/** Time in ms after a slow leader during which the next one may be slow too. The cause may be its load, so it doubles. */
+/**
+ * The back-off in ms after a slow leader was replaced, during which the next leader is tolerated even if it is slow. It
+ * doubles, because the cause may be the load of leading.
+ */
 const REST_MS = [60_000, 3_600_000] as const;
 
 /** What a host knows at a tick. */
@@ -26,7 +29,7 @@ export interface SlowLeaderView {
 type Options = Pick<LoopOptions, 'hostId' | 'electionTicks' | 'tickMs' | 'reads'>;
 type Send = (to: NodeId, message: SlowLeaderMessage) => void;
 
-/** One voter's opinion of its leader. */
+/** Tracks whether this voter wants another leader, and polls the other voters. */
 export class SlowLeader {
   readonly #options: Options;
   readonly #random: Random;
@@ -34,7 +37,7 @@ export class SlowLeader {
   /** Set while this host wants another leader. */
   #view: SlowLeaderView | undefined;
   #round = 0;
-  /** The voters that have agreed in this round, with this host. Empty when the round is over. */
+  /** The voters that have agreed in this round, including this host. Empty when the round is over. */
   readonly #agreed = new Set<NodeId>();
   #closesMs = 0;
   #asksMs = 0;
@@ -92,7 +95,7 @@ export class SlowLeader {
 
   #wantsAnother({ leader, confState, isLate, nowMs }: SlowLeaderView): boolean {
     const { hostId, reads } = this.#options;
-    // Reads by lease rest on the promise to elect nobody else.
+    // Lease-based reads rely on the promise to elect nobody else.
     if (!isLate || reads === 'lease' || nowMs < this.#restsUntilMs) return false;
     return (
       leader !== NONE && leader !== hostId && confState.voters.includes(hostId) && confState.votersOutgoing.length === 0

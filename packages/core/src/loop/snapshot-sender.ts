@@ -2,6 +2,8 @@
  * Sends the applied state to followers that need entries from before the start of the log. A snapshot is sent in pieces
  * next to the Raft messages. Each follower has at most one piece in flight, so a heartbeat never waits for more than
  * one.
+ *
+ * A "question" is an empty message that asks the follower which piece it needs, in place of sending a piece again.
  */
 import type { NodeId, SnapshotMeta } from '../raft/types.ts';
 import type { SnapshotChunk } from '../wire/peer-message.ts';
@@ -47,15 +49,15 @@ export interface SnapshotSenderHost {
  */
 export function* cutPieces(records: Iterable<readonly [string, Uint8Array]>): Generator<Records> {
   let piece: (readonly [string, Uint8Array])[] = [];
-  let room = SMALL_BYTES;
+  let bytesLeft = SMALL_BYTES;
   for (const record of records) {
-    if (room <= 0) {
+    if (bytesLeft <= 0) {
       yield piece;
       piece = [];
-      room = CHUNK_BYTES;
+      bytesLeft = CHUNK_BYTES;
     }
     piece.push(record);
-    room -= record[0].length + record[1].length;
+    bytesLeft -= record[0].length + record[1].length;
   }
   yield piece;
 }
@@ -172,7 +174,10 @@ export class SnapshotSender {
     this.#transfers.clear();
   }
 
-  /** A question is an empty piece whose checksum is wrong in every bit. Every build answers that with the piece that it needs. */
+  /**
+   * Sends the current piece, or a question. A question is an empty piece whose checksum is wrong in every bit. Every
+   * version of n3xd answers that with the number of the piece that it needs.
+   */
   #sendPiece(to: NodeId, transfer: Transfer, nowMs: number, isQuestion = false): void {
     const records = pieceOf(transfer, transfer.next);
     if (records === undefined) return;

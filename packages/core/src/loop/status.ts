@@ -1,4 +1,4 @@
-/** What a loop says about itself. */
+/** The status that a loop reports about itself. */
 
 import type { ConfState, NodeId } from '../raft/types.ts';
 

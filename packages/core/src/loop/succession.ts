@@ -10,7 +10,7 @@ import { LeaderLoss } from './leader-loss.ts';
 import type { LoopOptions } from './options.ts';
 import { SlowLeader } from './slow-leader.ts';
 
-/** One host's part in them. */
+/** Combines the three cases on one host: a broken stream to the leader, a hand-over, and a slow leader. */
 export class Succession {
   readonly loss: LeaderLoss;
   readonly handOver: HandOver;
@@ -34,7 +34,8 @@ export class Succession {
     this.handOver.tick(consensus, nowMs);
     const { term } = node;
     const isLate = hasLateGrants && !consensus.isDiskSlow && inForce(state, 6);
-    // This host has refused its vote, because it got further entries meanwhile. Leases cannot wait for a timeout.
+    // Another voter has campaigned against the slow leader, and this host refused its vote because it got further
+    // entries meanwhile. It campaigns itself now, because leases cannot wait for a timeout.
     if (this.slow.term === term - 1 && leader === NONE && node.status().vote === NONE) node.campaign();
     if (!this.slow.tick({ leader, term, confState: applied.confState, isLate, nowMs })) return;
     this.#journal.log('warn', 'raft.leaderSlow', { name: state.host(leader)?.name, leader, term });

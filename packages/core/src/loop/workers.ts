@@ -41,7 +41,7 @@ const WORKERS: readonly (new (host: WorkerHost, find: FindWorker) => AnyWorker)[
   VmWorker,
 ];
 
-/** A run looks at every VM of the host. So with many VMs the workers rest between runs, for a tick per so many. */
+/** A run looks at every VM of the host. So the workers pause between runs, for one tick per `vmsPerTick` VMs. */
 const REST = { vmsPerTick: 200, ticksMax: 10 };
 
 /** All workers of a host. Most inputs concern none of them, and then a flush does not ask each one. */
@@ -106,7 +106,7 @@ export class Workers {
     }
   }
 
-  /** Whether any of them may be due. `alone` is as in a turn. */
+  /** Whether any worker may be due. `alone` is the field of `Turn`. */
   needsRun(alone: boolean): boolean {
     return this.#restTicks === 0 && (this.#mayBeDue || alone !== this.#isAlone);
   }

@@ -1,4 +1,4 @@
-/** Annotations: texts that users and programs attach to an object. n3x never interprets them. */
+/** Annotations: key-value strings that users and programs attach to an object. n3x never interprets them. */
 
 import { ERROR_CODES } from '../base/errors.ts';
 import type { Host } from '../model/host/host.ts';
@@ -33,7 +33,7 @@ function sizeOf(annotations: Annotations): number {
   return size;
 }
 
-function named(tx: Transaction, kind: 'vm' | 'host' | 'project', name: string): Vm | Host | Project | undefined {
+function findObject(tx: Transaction, kind: 'vm' | 'host' | 'project', name: string): Vm | Host | Project | undefined {
   switch (kind) {
     case 'vm':
       return tx.state.vm(name);
@@ -48,10 +48,10 @@ function named(tx: Transaction, kind: 'vm' | 'host' | 'project', name: string): 
 export function applyAnnotate(tx: Transaction, command: ClusterCommand<'annotate'>): Verdict {
   const { kind, name, set, ifModifiedIndex } = command;
   const what = kind === 'vm' ? 'VM' : kind;
-  const object = named(tx, kind, name);
+  const object = findObject(tx, kind, name);
   if (object === undefined) return notFound(what, name, `\`n3xctl ${kind} list\` shows those that do`);
-  const late = overtaken(what, object, ifModifiedIndex);
-  if (late !== undefined) return late;
+  const conflict = overtaken(what, object, ifModifiedIndex);
+  if (conflict !== undefined) return conflict;
   const annotations = merged(object.annotations ?? {}, set);
   if (annotations === undefined) return unchanged();
   const count = Object.keys(annotations).length;

@@ -17,7 +17,7 @@ import type { CommandResult } from './command-result.ts';
 import { guarded } from './deletion/guard.ts';
 import { settleDevices } from './device/claims.ts';
 import { applyFollowed } from './follow/requests.ts';
-import { type FormatRange, reads } from './format-range.ts';
+import { type FormatRange, supportsFormat } from './format-range.ts';
 import { addCatalogueImages } from './image/image.ts';
 import { inForce } from './in-force.ts';
 import type { Entry, Rule } from './kind.ts';
@@ -54,6 +54,7 @@ export type ApplyOutcome =
   /** Nothing was applied and the index did not move. This build must stop, or its state would diverge. */
   | { readonly type: 'unsupportedFormat'; readonly format: number };
 
+/** Applies a command's rule and the follow-up steps that every command shares, and returns the verdict. */
 function verdictOn(tx: Transaction, term: Term, command: Command): Verdict {
   const { cluster } = tx.state;
   if (cluster === undefined) return no(ERROR_CODES.notInitialised, 'there is no cluster yet');
@@ -85,7 +86,7 @@ export function applyProposal(
   formats: FormatRange = COMMAND_FORMATS,
 ): ApplyOutcome {
   const { format, requestId, atMs, by, command } = proposal;
-  if (!reads(formats, format)) return { type: 'unsupportedFormat', format };
+  if (!supportsFormat(formats, format)) return { type: 'unsupportedFormat', format };
   const { index } = position;
   state.advance(index);
   const seen = state.request(requestId);

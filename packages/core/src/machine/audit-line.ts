@@ -24,17 +24,24 @@ function principalOf({ by, command, format, requestId }: Proposal): string | und
   return needs === 'host' || needs === 'server' ? undefined : 'unknown';
 }
 
-function differing(prefix: string, next: object, before: object = {}): string[] {
+/** Returns the names of the fields that differ between two objects, each with the prefix. */
+function differingFields(prefix: string, next: object, before: object = {}): string[] {
   const text = (of: object, field: string): string => JSON.stringify(inOrder({ value: Reflect.get(of, field) }));
   return Object.keys({ ...before, ...next })
     .filter((field) => text(before, field) !== text(next, field))
     .map((field) => `${prefix}.${field}`);
 }
 
-/** All names come from schemas or are checked by them. Keys of labels and annotations are users' text, and stay out. */
+/**
+ * Returns the names of the fields that a command sets. All names come from schemas or are checked by them. Keys of
+ * labels and annotations are free text from users, and are left out.
+ */
 function fieldsOf(state: ClusterState, command: Command): string[] {
   if (command.type === 'vmUpdate') {
-    return [...differing('spec', command.spec, state.vm(command.name)?.spec), ...(command.rebuild ? ['rebuild'] : [])];
+    return [
+      ...differingFields('spec', command.spec, state.vm(command.name)?.spec),
+      ...(command.rebuild ? ['rebuild'] : []),
+    ];
   }
   if (command.type === 'collectionApply') {
     return command.items.flatMap(({ name, steps, volumes }) =>
@@ -46,7 +53,7 @@ function fieldsOf(state: ClusterState, command: Command): string[] {
   if (command.type === 'imageCreate' && command.request.source.type === 'vm')
     return [`from:${command.request.source.vm}`];
   if (command.type === 'vmRename') return [`to:${command.to}`, ...(command.force ? ['force'] : [])];
-  if (command.type === 'clusterSet') return differing('settings', command.settings);
+  if (command.type === 'clusterSet') return differingFields('settings', command.settings);
   const fields: string[] = [];
   for (const field in command) if (!NAMING.has(field) && Reflect.get(command, field) !== undefined) fields.push(field);
   return fields;

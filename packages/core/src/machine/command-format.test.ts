@@ -1,7 +1,7 @@
 import t from 'tap';
 import { hostsWithoutFormat, nextFormat } from './cluster/formats.ts';
 import { COMMAND_FORMATS, commandSchema } from './command.ts';
-import { unreadable } from './command-format.ts';
+import { newerFormatError } from './command-format.ts';
 import { COMMAND_SINCE } from './command-since.ts';
 import { SampleCluster, sampleFacts, sampleSettings } from './sample.ts';
 
@@ -72,9 +72,9 @@ t.test('a host that does not read what is in force cannot join', async (t) => {
 t.test('a client is told which hosts could not read its command', async (t) => {
   const made = cluster();
   const command = { type: 'hostUndrain', name: 'n1' } as const;
-  t.equal(unreadable(made.state, 2, command), undefined);
+  t.equal(newerFormatError(made.state, 2, command), undefined);
   report(made, 2, [1, 1]);
-  t.match(unreadable(made.state, 1, command), {
+  t.match(newerFormatError(made.state, 1, command), {
     ok: false,
     error: {
       code: 'N3X_VERSION',
@@ -82,21 +82,21 @@ t.test('a client is told which hosts could not read its command', async (t) => {
       details: { format: 1, since: 2, hosts: ['n2'] },
     },
   });
-  t.equal(unreadable(made.state, 1, { type: 'hostLeave', name: 'n1' }), undefined);
+  t.equal(newerFormatError(made.state, 1, { type: 'hostLeave', name: 'n1' }), undefined);
 });
 
 t.test('a command waits for a field that not all hosts read', async (t) => {
   const made = cluster();
   report(made, 2, [2, 3]);
   const command = { type: 'hostRemove', name: 'n3', force: true, compromised: true } as const;
-  t.match(unreadable(made.state, 3, command), {
+  t.match(newerFormatError(made.state, 3, command), {
     error: {
       message: /^hostRemove with compromised needs command format 4, but format 3 is in force: install .* on n2 first$/,
     },
   });
-  t.equal(unreadable(made.state, 4, command), undefined);
+  t.equal(newerFormatError(made.state, 4, command), undefined);
   const hint = { type: 'hostReachable', hostId: 3, reachable: false, inOutage: true } as const;
-  t.equal(unreadable(made.state, 3, hint), undefined, 'a field that can be left out holds nothing back');
+  t.equal(newerFormatError(made.state, 3, hint), undefined, 'a field that can be left out holds nothing back');
 });
 
 t.test('every command is of a format that this build reads', async (t) => {

@@ -3,14 +3,14 @@ import { ERROR_CODES } from '../base/errors.ts';
 import { hostsWithoutFormat } from './cluster/formats.ts';
 import type { Command } from './command.ts';
 import type { CommandResult } from './command-result.ts';
-import { COMMAND_SINCE, isIn } from './command-since.ts';
+import { COMMAND_SINCE, existsInFormat } from './command-since.ts';
 import { newerFields } from './fields-since.ts';
 import type { ClusterState } from './state/state.ts';
 
-/** The error for a command that some host cannot read yet; undefined when all can. */
-export function unreadable(state: ClusterState, format: number, command: Command): CommandResult | undefined {
+/** Returns the error for a command that needs a newer command format than `format`, or undefined if it does not. */
+export function newerFormatError(state: ClusterState, format: number, command: Command): CommandResult | undefined {
   const field = newerFields(format, command).find(({ before }) => before === 'refuse');
-  if (isIn(format, command) && field === undefined) return undefined;
+  if (existsInFormat(format, command) && field === undefined) return undefined;
   const since = Math.max(COMMAND_SINCE.get(command.type) ?? 0, field?.since ?? 0);
   const what = field === undefined ? command.type : `${command.type} with ${field.path.join('.')}`;
   const hosts = hostsWithoutFormat(state, since).map(({ name }) => name);

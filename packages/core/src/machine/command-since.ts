@@ -11,6 +11,6 @@ export const COMMAND_SINCE: ReadonlyMap<string, number> = new Map(
 );
 
 /** Whether a command may be written in `format`. */
-export function isIn(format: number, { type }: Command): boolean {
+export function existsInFormat(format: number, { type }: Command): boolean {
   return (COMMAND_SINCE.get(type) ?? Number.POSITIVE_INFINITY) <= format;
 }

@@ -4,7 +4,7 @@ import type { Steps } from '../base/steps.ts';
 import type { ClusterEvent } from '../model/event.ts';
 import { applyProposal } from './apply.ts';
 import type { Command } from './command.ts';
-import { unreadable } from './command-format.ts';
+import { newerFormatError } from './command-format.ts';
 import type { CommandResult } from './command-result.ts';
 import { writtenIn } from './fields-since.ts';
 import { ClusterState } from './state/state.ts';
@@ -17,7 +17,10 @@ export interface Tried {
   readonly events: readonly ClusterEvent[];
 }
 
-/** Reads `state` in its first step, and never changes it. The caller checks the permissions. */
+/**
+ * Applies a command to a copy of `state`, and never changes `state` itself. It reads `state` only before its first
+ * yield. The caller checks the permissions.
+ */
 export function* tryCommand(state: ClusterState, command: Command, term: number, atMs: number): Steps<Tried> {
   const { index, cluster } = state;
   assert(cluster !== undefined, 'a dry run needs a cluster');
@@ -27,7 +30,7 @@ export function* tryCommand(state: ClusterState, command: Command, term: number,
     yield;
   }
   const format = cluster.commandFormat;
-  const refusal = unreadable(copy, format, command);
+  const refusal = newerFormatError(copy, format, command);
   if (refusal !== undefined) return { result: refusal, state: copy, events: [] };
   const proposal = { format, requestId: 'dry-run', atMs, command: writtenIn(format, command) };
   const outcome = applyProposal(copy, { index: index + 1, term }, proposal);

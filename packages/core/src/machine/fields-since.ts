@@ -1,16 +1,21 @@
 /**
- * The parts of a command that an earlier format lacks. A build that does not know a field or a value treats the whole
- * command as malformed and skips it, so none may be written before its format is in force. Schemas mark them with `since`.
+ * Finds the fields and values of a command that an earlier command format lacks. A build that does not know one of them
+ * treats the whole command as malformed and skips it, so none may be written before its format is in force. Schemas
+ * mark them with `since`.
  */
 import type { Before } from '../model/since.ts';
 import { COMMAND_FORMATS, type Command, commandSchema } from './command.ts';
 import { type MarkedValue, markedValues, withoutParts } from './marked-values.ts';
 
-/** The marker decides, except in these commands. */
+/**
+ * Returns whether a field that is too new is omitted, or causes a refusal. The schema's marker decides, except for the
+ * commands below.
+ */
 function beforeIn({ type }: Command, { path, before }: MarkedValue): Before {
   // A plan is carried out as it was shown, so nothing may be left out.
   if (type === 'collectionApply') return 'refuse';
-  // n3xctl adds ssh keys without being asked. While not all hosts know them, a VM without a login is better than no VM.
+  // n3xctl adds ssh keys without being asked. Until all hosts support that field, a VM without a login is better than
+  // no VM.
   if ((type === 'vmCreate' || type === 'vmSetCreate') && path.at(-1) === 'sshKeys') return 'omit';
   return before;
 }

@@ -4,6 +4,6 @@
 export type FormatRange = readonly [lowest: number, highest: number];
 
 /** Whether `format` is in the range `formats`. */
-export function reads(formats: FormatRange, format: number): boolean {
+export function supportsFormat(formats: FormatRange, format: number): boolean {
   return format >= formats[0] && format <= formats[1];
 }

@@ -16,8 +16,8 @@ export class GrowthCheck {
   /** Returns a line for each VM that grew in this entry and no longer fits. `state` is the state after the entry. */
   step(state: ClusterState, changes: readonly ObjectChange[]): string[] {
     const mustFit: Vm[] = [];
-    // A VM that is running or being deleted stays even if it no longer fits. One entry has all reports of a host, so its growth
-    // may come after another VM was found to fit, and must not count against that one.
+    // A VM that is running or being deleted stays even if it no longer fits. One entry holds all reports of a host, so
+    // such a VM may grow after another VM was found to fit. That growth must not count against the other VM.
     const allowedExcess = { vcpu: 0, memoryMib: 0 };
     for (const { kind, name, object } of changes) {
       if (kind !== 'vm') continue;
@@ -32,7 +32,8 @@ export class GrowthCheck {
       const vcpu = before?.vcpu ?? object.spec.vcpu;
       const memoryMib = before?.memoryMib ?? object.spec.memoryMib;
       if (evaluated === undefined || (evaluated.vcpu <= vcpu && evaluated.memoryMib <= memoryMib)) continue;
-      // A VM that is moving away reserves no more than before, and one that has released its room reserves nothing.
+      // A VM that is moving away reserves no more than before, and a VM that has released its resources reserves
+      // nothing.
       if (isLeaving(object) || object.room === 'released') continue;
       if (object.deleting || object.status.pid !== undefined || object.status.bootedRunner !== undefined) {
         allowedExcess.vcpu += Math.max(0, evaluated.vcpu - vcpu);

@@ -20,8 +20,10 @@ export interface Entry {
 }
 
 /**
- * Who may propose a command. `host`: every host, about itself (`hostId`). `server`: hosts that are no agents, on their own
- * account. Otherwise a user, through a route of this group of actions or of a stronger one.
+ * Who may propose a command.
+ * - `host`: any host, about itself (`hostId`).
+ * - `server`: a host that is not an agent, on its own initiative.
+ * - Otherwise a user, through a route of this group of actions or of a stronger group.
  */
 export type Needs = 'host' | 'server' | 'self' | ActionGroup;
 

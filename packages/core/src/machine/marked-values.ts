@@ -16,6 +16,7 @@ export interface MarkedValue {
 
 const defOf = (schema: Schema) => (schema as z.core.$ZodTypes)._zod.def;
 
+/** Returns the option of a union that describes `value`. */
 function memberFor(union: z.core.$ZodUnionDef & { discriminator?: string }, value: unknown): Schema | undefined {
   const { discriminator, options } = union;
   if (discriminator === undefined) return options.find((option) => (option as z.ZodType).safeParse(value).success);
@@ -39,6 +40,7 @@ function schemaOfPart(schema: Schema, key: Key): Schema | undefined {
   return def.type === 'record' ? def.valueType : undefined;
 }
 
+/** Whether a marker applies to `value`. `owner` is the object or list that contains the value. */
 function covers({ only }: Marker, value: unknown, owner: unknown): boolean {
   if (only === undefined) return true;
   return typeof only === 'function' ? only(value, owner) : only.includes(value);

@@ -1,6 +1,7 @@
 /**
- * A host checks a request against its own state, and the command takes effect later. `apply` never evaluates a policy.
- * It only makes sure that nothing behind the decision has changed in between.
+ * Checks that a permit is still valid when its command is applied. A permit records a host's decision to allow a
+ * request, made from that host's state at an earlier time. `apply` never evaluates a policy. It only verifies that
+ * nothing behind the decision has changed since.
  */
 import { ERROR_CODES, type ErrorBody } from '../base/errors.ts';
 import type { Permit } from '../model/user/actor.ts';
@@ -39,12 +40,12 @@ export function volumeProjects(state: ClusterState, command: Command): string[] 
 }
 
 /**
- * A hash of the stored facts from which the further needs of a command follow: the things that it deletes, the names of
- * the volumes that it changes, and the size and templates of its sets.
+ * Hashes the stored facts that decide which further permissions a command needs: the things that it deletes, the names
+ * of the volumes that it changes, and the size and templates of its sets.
  */
 export function reachOf(state: ClusterState, command: Command): number {
   if (command.type === 'vmClone' || command.type === 'vmRename') {
-    // The generation stands for its spec, its power and its volumes.
+    // The generation covers the VM's spec, its power state and its volumes.
     const { uid = '', generation = 0 } = state.vm(command.name) ?? {};
     const id = command.type === 'vmClone' ? command.snapshot : undefined;
     return recordHash('', { uid, generation, owner: state.table('snapshot').get(id)?.vm ?? '' });

@@ -15,9 +15,9 @@ import {
   proposalSchema,
   REACH_SINCE,
 } from './command.ts';
-import { isIn } from './command-since.ts';
+import { existsInFormat } from './command-since.ts';
 import { newerFields } from './fields-since.ts';
-import { type FormatRange, reads } from './format-range.ts';
+import { type FormatRange, supportsFormat } from './format-range.ts';
 import { hasParts, inOrder } from './state/in-order.ts';
 import { decodeValue, encodeShared } from './state/record-codec.ts';
 
@@ -55,7 +55,7 @@ export function encodeProposal(proposal: Proposal): Uint8Array {
 export function decodeProposal(bytes: Uint8Array, formats: FormatRange = COMMAND_FORMATS): DecodedProposal {
   const format = bytes[0];
   if (format === undefined || format === 0) return { ok: false, reason: 'malformed', message: 'no format byte' };
-  if (!reads(formats, format)) {
+  if (!supportsFormat(formats, format)) {
     const [low, high] = formats;
     const message = `command format ${format}; this build reads ${low} to ${high}`;
     return { ok: false, reason: 'unsupportedFormat', format, message };
@@ -73,7 +73,7 @@ export function decodeProposal(bytes: Uint8Array, formats: FormatRange = COMMAND
   if (parsed.success) {
     const { by, command } = parsed.data;
     // A build of that format skips commands and fields it does not know, so this build must skip them too.
-    if (!isIn(format, command)) {
+    if (!existsInFormat(format, command)) {
       return { ok: false, reason: 'malformed', message: `${command.type} is not a command of format ${format}` };
     }
     if (by !== undefined && format < ACTOR_SINCE) {

@@ -1,4 +1,4 @@
-/** The outcome of applying one command. */
+/** The outcome of applying one command, and functions that build it. */
 import { ERROR_CODES, type ErrorBody, type ErrorCode } from '../base/errors.ts';
 import type { SubjectKind } from '../model/object-kinds.ts';
 
@@ -17,7 +17,7 @@ export function unchanged(values?: Readonly<Record<string, string | number>>): V
   return values === undefined ? { ok: true, changed: false } : { ok: true, changed: false, values };
 }
 
-/** The command had no effect, for this reason. */
+/** Returns a refusal: the command had no effect, for this reason. */
 export function no(code: ErrorCode, message: string, details?: Readonly<Record<string, unknown>>): Verdict {
   return { ok: false, error: details === undefined ? { code, message } : { code, message, details } };
 }

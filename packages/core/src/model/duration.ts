@@ -20,7 +20,7 @@ const SPELLINGS: readonly (readonly [RegExp, number])[] = [
 ];
 const PART = /(\d{1,15}(?:\.\d+)?) *([a-z]+) */gy;
 
-/** Reads a duration into whole ms. The reason of a refusal says what would be right. */
+/** Parses a duration into whole ms. For invalid input, the reason gives valid examples. */
 export function parseDurationMs(text: string): DurationResult {
   const written = text.trim();
   let ms = 0;

@@ -14,7 +14,7 @@ export interface Issue {
   readonly steps: readonly (string | number)[];
   /** What is wrong, and how to fix it. */
   readonly message: string;
-  /** Set for a value of another type than the schema's. */
+  /** Set if the value has the wrong type. */
   readonly mistyped?: { readonly expected: string; readonly value: unknown };
   /** Set for a field that the schema lacks. `near` is the field that was probably meant. */
   readonly unknownField?: { readonly near: string | undefined };
@@ -30,7 +30,7 @@ export function describeIssues(error: z.core.$ZodError, schema: z.core.$ZodType,
   const found: Issue[] = [];
   const isMistyped = (issue: RawIssue) => issue.code === 'invalid_type';
   for (const issue of error.issues) {
-    // The length of a value that has the wrong type says nothing more.
+    // If a value has the wrong type, report only that. Other issues at the same path, such as its length, add nothing.
     const { path } = issue;
     const typed = error.issues.find((one) => isMistyped(one) && one.path.join() === path.join());
     if (typed !== undefined && typed !== issue) continue;
@@ -51,7 +51,7 @@ function describe(issue: RawIssue, prefix: readonly PropertyKey[], schema: z.cor
   const one = (message: string, more: Partial<Issue> = {}): Issue[] => [
     { path: pathText(steps), steps, message, ...more },
   ];
-  // The user may have written the password itself.
+  // Never echo this value: the user may have written the password itself instead of its hash.
   if (steps.at(-1) === 'passwordHash') return one(issue.message);
   if (steps.at(-1) === 'protected' && value === false)
     return one('only `n3xctl vm unprotect` ends a protection: run that, and leave this field out');
@@ -59,7 +59,7 @@ function describe(issue: RawIssue, prefix: readonly PropertyKey[], schema: z.cor
     case 'unrecognized_keys':
       return issue.keys.slice(0, MAX_ISSUES).map((key) => {
         const place = [...steps, key];
-        const near = meant(key, fieldsAt(schema, steps, input));
+        const near = suggestName(key, fieldsAt(schema, steps, input));
         const hint = near === undefined ? '' : `, did you mean "${near}"?`;
         return { path: pathText(place), steps: place, message: `unknown field${hint}`, unknownField: { near } };
       });
@@ -85,15 +85,15 @@ function describe(issue: RawIssue, prefix: readonly PropertyKey[], schema: z.cor
     }
     case 'invalid_key': {
       const inner = issue.issues[0];
-      return one(inner === undefined ? issue.message : ownText(inner.message, steps.at(-1)));
+      return one(inner === undefined ? issue.message : withFoundValue(inner.message, steps.at(-1)));
     }
     default:
-      return one(issue.code === 'custom' ? issue.message : ownText(issue.message, value));
+      return one(issue.code === 'custom' ? issue.message : withFoundValue(issue.message, value));
   }
 }
 
-/** Fields and values as other tools call them. */
-const OTHER_WORDS = new Map([
+/** Maps the names that other tools use for fields and values to the names in n3x. */
+const SYNONYMS = new Map([
   ...['nfs', 'cifs', 'smb', 'dir', 'xfs', 'btrfs', 'ext4'].map((word) => [word, 'directory'] as const),
   ...['cpu', 'cpus', 'cores'].map((word) => [word, 'vcpu'] as const),
   ...Object.entries({
@@ -106,21 +106,24 @@ const OTHER_WORDS = new Map([
   }),
 ]);
 
-/** The known word for another tool's word, for a name without its unit, or for a typo. */
-function meant(word: string, known: readonly string[]): string | undefined {
-  const guesses = [OTHER_WORDS.get(word), `${word}Mib`, `${word}Seconds`];
+/**
+ * Returns the entry of `known` that the user probably meant by `word`, which may be another tool's term, a name without
+ * its unit, or a typo.
+ */
+function suggestName(word: string, known: readonly string[]): string | undefined {
+  const guesses = [SYNONYMS.get(word), `${word}Mib`, `${word}Seconds`];
   return known.find((one) => guesses.includes(one)) ?? nearest(word, known);
 }
 
-/** The message of the schema itself, with the value that was found. */
-function ownText(message: string, value: unknown): string {
+/** Appends the value that was found to the schema's own message. */
+function withFoundValue(message: string, value: unknown): string {
   return `${message} (got ${show(value)})`;
 }
 
 function choiceText(options: readonly string[], value: unknown): string {
   const wanted = options.length === 1 ? `must be ${options[0]}` : `must be one of ${options.join(', ')}`;
   if (value === undefined) return `is missing: ${wanted}`;
-  const near = typeof value === 'string' ? meant(value, options) : undefined;
+  const near = typeof value === 'string' ? suggestName(value, options) : undefined;
   return `${wanted} (got ${show(value)}${near === undefined ? '' : `, did you mean "${near}"?`})`;
 }
 

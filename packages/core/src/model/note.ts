@@ -1,4 +1,7 @@
-/** Notes: the consequences of a request. `docs/reference/notes.md` lists their codes. Only follows store them in the log. */
+/**
+ * Notes: messages that tell a user the consequences of a request. `docs/reference/notes.md` lists their codes. Only
+ * follows store them in the log.
+ */
 
 /** `effect`: what the user has asked for. `hint`: worth knowing. `warning`: it matters even with `--quiet`. */
 type Level = 'effect' | 'hint' | 'warning';
@@ -138,7 +141,7 @@ export const NOTE_LEVELS = {
   RolesLost: 'warning',
 } as const satisfies Record<string, Level>;
 
-/** What programs read of a note. */
+/** The stable identifier of a note, for programs. */
 export type NoteCode = keyof typeof NOTE_LEVELS;
 
 /** One consequence, in one line. */
@@ -147,18 +150,18 @@ export interface Note {
   readonly message: string;
 }
 
-/** Notes in an answer. An earlier n3xd sends no codes, and a later one may send unknown ones. */
+/** The notes in an API response. An older n3xd sends no codes, and a newer one may send unknown codes. */
 export interface WithNotes {
   readonly notes?: readonly string[] | undefined;
   readonly noteCodes?: readonly string[] | undefined;
 }
 
-/** The fields of an answer that always has `notes`. */
+/** Converts notes into the fields `notes` and `noteCodes` of a response. */
 export function noteLists(notes: readonly Note[]): { notes: string[]; noteCodes: string[] } {
   return { notes: notes.map(({ message }) => message), noteCodes: notes.map(({ code }) => code) };
 }
 
-/** The fields of an answer that has `notes` only if there are some. */
+/** Like {@link noteLists}, but leaves both fields out if there are no notes. */
 export function noteFields(notes: readonly Note[]): { notes?: string[]; noteCodes?: string[] } {
   return notes.length === 0 ? {} : noteLists(notes);
 }

@@ -1,7 +1,10 @@
 /** Marks the parts of a schema that a later command format added. See `docs/internals/decisions/command-format.md`. */
 import { z } from 'zod';
 
-/** What becomes of a value until its format is in force: its command is refused, or written without it. */
+/**
+ * What happens to a new value while the cluster is still on an older command format. `refuse`: its command is refused.
+ * `omit`: the command is written without the value.
+ */
 export type Before = 'refuse' | 'omit';
 
 /** The values that are new: a list, or a test that also gets the object or list that holds the value. */
@@ -21,8 +24,9 @@ export function markersOf(schema: z.core.$ZodType): readonly Marker[] {
 }
 
 /**
- * A copy of `schema` whose values exist since command format `format`. With `only`, its other values are older. It
- * parses as `schema` does. Schemas that are made from it, as with `max` or `extend`, keep the marker.
+ * Returns a copy of `schema` that is marked as added in command format `format`. With `only`, just the matching values
+ * are new, and the others are older. The copy parses as `schema` does. Schemas that are derived from it, as with `max`
+ * or `extend`, keep the marker.
  */
 export function since<S extends z.ZodType>(
   format: number,

@@ -1,9 +1,10 @@
-/** Turns other spellings of a value into the stored one. Each function returns a text that it cannot read as it is. */
+/** Normalises user input into the form that is stored. Each function returns input that it cannot parse unchanged. */
 
-/** The URL as a browser would ask for it. */
+/** Normalises a URL as a browser would before requesting it. */
 export function plainUrl(text: string): string {
   const url = URL.canParse(text) ? new URL(text) : undefined;
-  // Such a fragment is the rest of a password with a #, so the host is not the intended one.
+  // A fragment with an `@` is the rest of a password that contains `#`. The parser has then found the wrong host, so
+  // leave the input as it is.
   if (url === undefined || url.hash.includes('@')) return text;
   url.hash = '';
   return url.href.replaceAll('\\', '%5C');

@@ -24,7 +24,7 @@ export function isTimeZone(timeZone: string): boolean {
   }
 }
 
-/** Why a text is no time zone. */
+/** Returns an error message if this host does not know the time zone. */
 export function timeZoneProblem(timeZone: string): string | undefined {
   return isTimeZone(timeZone) ? undefined : `${timeZone} is not a time zone: name one like UTC or Europe/Berlin`;
 }
@@ -34,7 +34,10 @@ export function localDay(timeZone: string, atMs: number): number {
   return Math.floor((atMs + offsetMs(timeZone, atMs)) / DAY_MS);
 }
 
-/** The moment of a time like `02:30` or `23:15:30` on a local day. There is one also if the clocks skip or repeat that time. */
+/**
+ * Returns the timestamp of a time like `02:30` or `23:15:30` on a local day. It returns one even if the clocks skip or
+ * repeat that time.
+ */
 export function momentOf(timeZone: string, day: number, time: string): number {
   const [hours = 0, minutes = 0, seconds = 0] = time.split(':').map(Number);
   const localMs = day * DAY_MS + ((hours * 60 + minutes) * 60 + seconds) * 1000;

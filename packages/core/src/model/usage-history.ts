@@ -1,6 +1,9 @@
-/** What the usage history records. Each list has the order of the stored figures, so a new metric goes to its end. */
+/**
+ * The metrics that the usage history records. Each list is in the order of the stored values, so a new metric must be
+ * added at its end.
+ */
 
-/** The metrics of a VM. Directions are the guest's. */
+/** The metrics of a VM. Read, written, received and sent are as the guest sees them. */
 export const VM_METRICS = [
   'busyCpus',
   'memoryBytes',

@@ -1,4 +1,4 @@
-/** The data of a VM that its backups and exports do not hold. */
+/** Notes about gaps: data of a VM that its backups, exports and snapshots do not contain. */
 
 import { firstFew } from '../base/first-few.ts';
 import { hasLabels, hasOnlyUnsavedData } from '../machine/backup/due.ts';
@@ -23,7 +23,10 @@ function listed(what: string, names: readonly string[]): string[] {
   return names.length === 0 ? [] : [`${what}${names.length > 1 ? 's' : ''} ${firstFew(names, NAMED)}`];
 }
 
-/** Where a guest can keep data outside its volumes. */
+/**
+ * Describes where a guest with this spec can keep data outside its volumes. `disks` counts the disks and shares that
+ * its own Nix code declares.
+ */
 function outsideVolumes(spec: VmSpec, disks = 0): string[] {
   const shares = sharesOf(spec).map(({ name, mountPoint }) => `${name} (${mountPoint})`);
   const declarer = spec.source.kind === 'flake' ? 'its flake declares' : 'its modules declare';
@@ -34,7 +37,7 @@ function outsideVolumes(spec: VmSpec, disks = 0): string[] {
   ];
 }
 
-/** The same for an existing VM, whose places have names. */
+/** Describes where an existing VM keeps data outside its volumes, with the paths of its disks and shares. */
 function unsavedData(vm: Vm): string[] {
   const places = unsavedPlaces(vm);
   return [...outsideVolumes(vm.spec), ...(places.length === 0 ? [] : [dataPlacesText(places)])];
@@ -58,7 +61,10 @@ function gapNotes(copy: string, name: string, volumes: readonly unknown[], gaps:
   return messages.flatMap((message) => (message ? { code: 'BackupLacks' as const, message } : []));
 }
 
-/** For a new backup or export. Only the cluster has the values of secrets, and the images in CD-ROM drives. */
+/**
+ * Returns notes on what a new backup or export of a VM lacks. Only the cluster has the values of secrets, and the
+ * images in CD-ROM drives.
+ */
 export function savedGapNotes(state: ClusterState, vm: Vm, copy: 'backup' | 'export'): Note[] {
   const { name, spec } = vm;
   const cdroms = bootOf(spec.source)?.cdroms.flatMap((ref) => ref ?? []) ?? [];
@@ -79,7 +85,7 @@ function excludedNotes(volumes: readonly { readonly name: string }[], text: (vol
     : [{ code: 'BackupLacks', message: text(`the volume${volumes.length > 1 ? 's' : ''} ${names}`) }];
 }
 
-/** For a new or changed VM, whose volumes have just been excluded from its backups. */
+/** Returns a note if a new or changed VM has volumes that have just been excluded from its backups. */
 export function exclusionNotes(before: Vm | VmSet | undefined, after: Vm | VmSet | undefined): Note[] {
   if (after?.kind !== 'vm') return [];
   const known = before?.kind === 'vm' ? vmVolumes(before).filter(isExcluded) : [];
@@ -93,18 +99,21 @@ export function exclusionNotes(before: Vm | VmSet | undefined, after: Vm | VmSet
   );
 }
 
-/** For a VM that a restore or a test creates. */
+/** Returns a note if a restored or test VM has empty volumes, because the backup excluded them. */
 export function emptyVolumeNotes({ excluded = [] }: Manifest): Note[] {
   return excludedNotes(excluded, (volumes) => `the backup excludes ${volumes}, so the restored VM has no data there`);
 }
 
-/** For a new snapshot of a whole VM, and for the return to one. */
+/**
+ * Returns a note if a VM has data that snapshots lack. It is for taking a snapshot of a whole VM, and for restoring
+ * one.
+ */
 export function snapshotGapNotes(vm: Vm): Note[] {
   if (unsavedPlaces(vm).length === 0) return [];
   return [{ code: 'BackupLacks', message: `a snapshot has only volumes, and ${vm.name} ${unsavedText(vm)}` }];
 }
 
-/** For a restore, a test or an import. */
+/** Returns notes on what a backup or export lacks, for a restore, a test or an import. */
 export function restoredGapNotes(
   { name, spec, volumes, excluded = [], otherDisks: disks }: Manifest,
   copy: 'backup' | 'export',
@@ -112,8 +121,8 @@ export function restoredGapNotes(
   return gapNotes(copy, name, [...volumes, ...excluded], outsideVolumes(spec, disks));
 }
 
-/** Whether a schedule is meant for a VM, even if it cannot back that VM up yet, or ever. */
-function isMeant({ name, settings }: BackupSchedule, vm: Pick<Vm, 'name' | 'spec'>): boolean {
+/** Whether a schedule's project and labels match a VM, even if it cannot back that VM up yet, or ever. */
+function matchesSchedule({ name, settings }: BackupSchedule, vm: Pick<Vm, 'name' | 'spec'>): boolean {
   return projectOf(name) === projectOf(vm.name) && hasLabels(vm, settings.select);
 }
 
@@ -121,10 +130,10 @@ function skipsWithoutVolumes({ settings }: BackupSchedule): boolean {
   return Object.keys(settings.select).length === 0;
 }
 
-/** What a schedule does not save of a VM. */
+/** Returns notes on the data of a VM that a schedule does not save. */
 export function scheduleGapNotes(state: ClusterState, schedule: BackupSchedule, vm: Vm): Note[] {
   const { name } = vm;
-  if (vm.deleting || !isMeant(schedule, vm)) return [];
+  if (vm.deleting || !matchesSchedule(schedule, vm)) return [];
   if (hasOnlyUnsavedData(vm)) {
     const message = `it makes no backups of ${name}, which ${unsavedText(vm)}`;
     return [{ code: 'BackupLacks', message }];
@@ -138,11 +147,14 @@ export function scheduleGapNotes(state: ClusterState, schedule: BackupSchedule, 
 function scheduledGaps(state: ClusterState, guest: Vm | VmSet): string[] {
   const spec = specOf(guest);
   const schedules = [...state.table('backupschedule').all()];
-  if (!schedules.some((one) => isMeant(one, { name: guest.name, spec }))) return [];
+  if (!schedules.some((one) => matchesSchedule(one, { name: guest.name, spec }))) return [];
   return guest.kind === 'vm' ? unsavedData(guest) : outsideVolumes(spec);
 }
 
-/** For a new or changed VM or set that comes under a schedule with such data, or gets such data under a schedule. */
+/**
+ * Returns a note if a new or changed VM or set now has unsaved data under a schedule, because it has come under the
+ * schedule or has gained such data.
+ */
 export function newGapNotes(state: ClusterState, before: Vm | VmSet | undefined, after: Vm | VmSet): Note[] {
   const known = before === undefined ? [] : scheduledGaps(state, before);
   const gaps = scheduledGaps(state, after).filter((gap) => !known.includes(gap));

@@ -19,7 +19,7 @@ import { scheduleGapNotes } from './backup-gaps.ts';
 /** Maximum number of VMs of a schedule that get a note. */
 const VMS_NAMED = 5;
 
-/** For a new target. */
+/** Returns the notes for a new backup target. */
 export function targetNotes(state: ClusterState, { name, settings }: BackupTarget): Note[] {
   const { keyFile, repository, credentialsFile, sshKeyFile } = settings;
   const login = repository.startsWith('/') ? '' : ` and ${credentialsFile ?? sshKeyFile ?? 'its login'}`;
@@ -51,7 +51,10 @@ function* endedMaintenance({ settings: old }: BackupSchedule, { settings }: Back
     yield { code: 'BackupChecksEnd', message: 'it no longer tests whether its backups boot' };
 }
 
-/** The probe of these guests is of no use in a test, and nothing says that they have another way to show life. */
+/**
+ * Warns about image-based guests whose readiness probe does not work in a test restore. They may have no other way to
+ * show that they have booted.
+ */
 function* uncheckedBoots(vms: readonly Vm[]): Generator<Note> {
   const silent = vms.filter(
     ({ spec }) => bootOf(spec.source) && testSpec(spec)?.readiness.type !== spec.readiness.type,
@@ -62,7 +65,7 @@ function* uncheckedBoots(vms: readonly Vm[]): Generator<Note> {
   yield { code: 'BootUnchecked', message };
 }
 
-/** For a target whose key begins or ceases to open the secrets. */
+/** Returns a note if a target's key can now open the secrets, or no longer can. */
 export function targetSecretsNotes(before: BackupTarget, { recipient, settings }: BackupTarget): Note[] {
   if (before.recipient === recipient) return [];
   const message =
@@ -72,15 +75,15 @@ export function targetSecretsNotes(before: BackupTarget, { recipient, settings }
   return [{ code: 'SecretsInBackups', message }];
 }
 
-/** For a new or changed schedule. */
+/** Returns the notes for a new or changed schedule. */
 export function scheduleNotes(state: ClusterState, before: BackupSchedule | undefined, after: BackupSchedule): Note[] {
   const notes = before === undefined ? [] : [...endedMaintenance(before, after)];
   if (before !== undefined && keepsFewerBackups(before, after.settings))
     notes.push({ code: 'BackupsExpireSooner', message: 'it deletes its existing backups sooner' });
   const all = [...vmsOfProject(state, projectOf(after.name))];
-  const left = all.filter((vm) => before && selects(before, vm) && !selects(after, vm)).map(({ name }) => name);
-  if (left.length > 0)
-    notes.push({ code: 'BackupsEnd', message: `it no longer backs up ${firstFew(left, VMS_NAMED)}` });
+  const deselected = all.filter((vm) => before && selects(before, vm) && !selects(after, vm)).map(({ name }) => name);
+  if (deselected.length > 0)
+    notes.push({ code: 'BackupsEnd', message: `it no longer backs up ${firstFew(deselected, VMS_NAMED)}` });
   const vms = all.filter((vm) => selects(after, vm));
   if (vms.length === 0) {
     const rule = 'a VM is selected once it has started, and without --select it needs a volume';

@@ -6,7 +6,9 @@ import type { Vm } from '../model/vm/vm.ts';
 import { dataPlacesText, dataPlaceText, placeAdvice, volumeObstacle } from '../model/volume/data-place-text.ts';
 import { bindingPlaces, declaredVolumes, placesOf, unsavedPlaces } from '../model/volume/vm-data.ts';
 
-/** For a VM that is deleted: the data that n3x did not make, and therefore leaves. */
+/**
+ * Returns a note, for a VM that is being deleted, on the data that n3x did not create and therefore does not delete.
+ */
 export function leftDataNotes(state: ClusterState, vm: Vm | undefined): Note[] {
   const host = state.host(vm?.assignment?.hostId)?.name ?? vm?.home?.host;
   if (vm === undefined || host === undefined || unsavedPlaces(vm).length === 0) return [];
@@ -14,7 +16,7 @@ export function leftDataNotes(state: ClusterState, vm: Vm | undefined): Note[] {
   return [{ code: 'DataStays', message }];
 }
 
-/** For a VM that was released with volumes. */
+/** Returns a note for a released VM whose declared volumes have become plain files again. */
 export function givenBackNotes(vm: Vm): Note[] {
   const paths = declaredVolumes(vm).flatMap(({ declared }) => declared?.path ?? []);
   if (paths.length === 0) return [];
@@ -23,7 +25,7 @@ export function givenBackNotes(vm: Vm): Note[] {
   return [{ code: 'SnapshotsEnd', message }];
 }
 
-/** For `volume adopt`: what still keeps the VM on its host. */
+/** Returns notes for `volume adopt` on what still keeps the VM on its host. */
 export function adoptionNotes(vm: Vm): Note[] {
   if (vm.spec.failover !== 'stay') return unadoptedNotes(vm);
   const message = `drains skip ${vm.name}, because it has --failover stay: \`n3xctl vm update ${vm.memberOf?.set ?? vm.name} --failover off\` lets them move it, and --max-loss adds failovers`;

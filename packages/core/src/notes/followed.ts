@@ -1,4 +1,4 @@
-/** Notes about changes by hand to objects that a follow manages. */
+/** Notes about manual changes to objects that a follow manages. */
 import { type Declarable, declarationOf } from '../machine/collection/members.ts';
 import { heldFrom } from '../machine/follow/behind.ts';
 import { hasDrift } from '../machine/follow/guests.ts';
@@ -16,7 +16,7 @@ function followOf(state: ClusterState, object: Declarable | undefined): Follow |
   return [...state.table('follow').all()].find(({ collections }) => collections.includes(name));
 }
 
-/** For a VM or set that a user has just rolled back. */
+/** Returns a note on how long a user's rollback of a VM or set lasts, if a follow manages it. */
 export function followedRollbackNotes(state: ClusterState, guest: Vm | VmSet): Note[] {
   const follow = followOf(state, guest);
   if (follow === undefined || !hasDrift(guest)) return [];
@@ -29,7 +29,7 @@ export function followedRollbackNotes(state: ClusterState, guest: Vm | VmSet): N
   ];
 }
 
-/** For a change of an object by hand. */
+/** Returns a note if a follow's next commit will undo a manual change of an object. */
 export function followNotes(state: ClusterState, before: Declarable | undefined, after: Declarable): Note[] {
   const follow = followOf(state, before);
   if (follow === undefined || before === undefined || same(declarationOf(before), declarationOf(after))) return [];

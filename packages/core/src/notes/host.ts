@@ -1,4 +1,4 @@
-/** What the cluster gives up with a host, and what goes on naming it. */
+/** Notes about evacuating or removing a host: what is lost with it, and which objects still refer to its name. */
 import { firstFew } from '../base/first-few.ts';
 import { dataHostId } from '../machine/snapshot/replicas.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -13,7 +13,10 @@ function namesOf(objects: readonly { readonly name: string }[]): string {
   return firstFew(objects.map(({ name }) => name).sort(), NAMED);
 }
 
-/** For a host that is evacuated. `state` is from before that request. */
+/**
+ * Returns a note on the VMs that may lose writes when an unreachable host is evacuated. `state` is the state before the
+ * request.
+ */
 export function evacuationNotes(state: ClusterState, name: string): Note[] {
   const host = state.hostByName(name);
   if (host?.reachable !== false) return [];
@@ -24,7 +27,7 @@ export function evacuationNotes(state: ClusterState, name: string): Note[] {
   return vms.length === 0 ? [] : [{ code: 'EvacuationLosesWrites', message }];
 }
 
-/** For a host that leaves or is deleted. `state` is from before that request. */
+/** Returns the notes for a host that leaves or is deleted. `state` is the state before the request. */
 export function departureNotes(state: ClusterState, name: string): Note[] {
   const host = state.hostByName(name);
   if (host === undefined) return [];

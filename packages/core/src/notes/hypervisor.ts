@@ -22,9 +22,10 @@ export function hypervisorNotes(spec: VmSpec, hosts: Iterable<Pick<Host, 'name' 
       offersSystem(placement, facts),
   );
   const notes: Note[] = [];
-  const hard = candidates.filter(({ facts }) => facts !== undefined && !shutdown.includes(facts.system));
-  if (shutdown.length === 0 || hard.length > 0) {
-    const where = shutdown.length === 0 || hard.length === candidates.length ? '' : ` on ${named(hard)}`;
+  const withoutShutdown = candidates.filter(({ facts }) => facts !== undefined && !shutdown.includes(facts.system));
+  if (shutdown.length === 0 || withoutShutdown.length > 0) {
+    const where =
+      shutdown.length === 0 || withoutShutdown.length === candidates.length ? '' : ` on ${named(withoutShutdown)}`;
     notes.push({
       code: 'NoShutdown',
       message: `${hypervisor} cannot ask a guest to shut down${where}: each stop, update and move cuts the guest off like a power failure`,
@@ -58,25 +59,25 @@ export function hypervisorNotes(spec: VmSpec, hosts: Iterable<Pick<Host, 'name' 
       code: 'Emulated',
       message: `there is no KVM on ${named(slow)}, so the guest is emulated there, and very slow`,
     });
-  const plainer =
+  const withoutHyperV =
     boot?.os === 'windows' ? candidates.filter(({ facts }) => missingHyperV(facts?.processor).length > 0) : [];
-  if (plainer.length > 0) {
+  if (withoutHyperV.length > 0) {
     notes.push({
       code: 'HostFeatureMissing',
-      message: `Windows runs without some enlightenments that are missing on ${named(plainer)}: "n3xctl host show" names them`,
+      message: `Windows runs without some enlightenments that are missing on ${named(withoutHyperV)}: "n3xctl host show" names them`,
     });
   }
-  const foreign = candidates.filter(({ facts }) => emulatedOn(placement, facts?.system) !== undefined);
-  if (foreign.length > 0)
+  const emulating = candidates.filter(({ facts }) => emulatedOn(placement, facts?.system) !== undefined);
+  if (emulating.length > 0)
     notes.push({
       code: 'Emulated',
-      message: `the guest is emulated on ${named(foreign)}, so it builds and runs slowly there`,
+      message: `the guest is emulated on ${named(emulating)}, so it builds and runs slowly there`,
     });
-  const unitless = without('microvm');
-  if (spec.readiness.type === 'notify' && unitless.length > 0) {
+  const withoutHostModule = without('microvm');
+  if (spec.readiness.type === 'notify' && withoutHostModule.length > 0) {
     notes.push({
       code: 'HostFeatureMissing',
-      message: `readiness by notify needs microvm.nix's host module, which is missing on ${named(unitless)}`,
+      message: `readiness by notify needs microvm.nix's host module, which is missing on ${named(withoutHostModule)}`,
     });
   }
   return notes;

@@ -13,7 +13,7 @@ import { projectOf } from '../model/vm/vm-name.ts';
 /** The settings without which a system may not boot, with their flags. */
 const NEEDED = { firmware: '--firmware', os: '--os', diskBus: '--disk-bus' } as const;
 
-function* ofSystemDisk({ name, spec }: Vm): Generator<Note> {
+function* systemDiskNotes({ name, spec }: Vm): Generator<Note> {
   const boot = bootOf(spec.source);
   if (boot === undefined) return;
   if (boot.os === 'windows') {
@@ -55,10 +55,10 @@ export function* imageNotes(state: ClusterState, { name, source, origin, machine
     const message = `an image is one disk, so it lacks the ${others.length === 1 ? 'volume' : 'volumes'} ${others.join(', ')}: --volume chooses another disk, and a clone has all`;
     yield { code: 'ImageLacksVolumes', message };
   }
-  if (machine !== undefined) yield* ofSystemDisk(vm);
+  if (machine !== undefined) yield* systemDiskNotes(vm);
 }
 
-/** A note if a new VM or set has another machine than the VM that its image was made from. */
+/** Returns a note if a new VM or set differs in firmware, OS or disk bus from the VM that its image was made from. */
 export function otherMachineNotes(state: ClusterState, owner: string, ref: string, spec: VmSpec): Note[] {
   const made = imageOf(state, owner, ref)?.machine;
   const own = machineOf(spec);

@@ -1,3 +1,4 @@
+/** Checks whether a VM with `--max-loss` can get its replicas and fail over in time. */
 import { inForce } from '../machine/in-force.ts';
 import { longestInterval } from '../machine/snapshot/replicas.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -11,7 +12,10 @@ import { DEFAULT_POOL } from '../model/volume/volume.ts';
 /** Maximum number of hosts that a message names. */
 const HOSTS_NAMED = 3;
 
-/** Where the VM would get no replicas, and whether that is so on every host that it may get. */
+/**
+ * Finds a pool that cannot replicate a VM with `maxLossSeconds`. `text` names the pool and its hosts, and `everywhere`
+ * is true if every host that the VM may get is affected.
+ */
 export function replicaObstacle(state: ClusterState, spec: VmSpec): { text: string; everywhere: boolean } | undefined {
   const { source, placement, maxLossSeconds } = spec;
   if (maxLossSeconds === undefined || source.kind !== 'inline') return undefined;
@@ -30,15 +34,18 @@ export function replicaObstacle(state: ClusterState, spec: VmSpec): { text: stri
   };
 }
 
-/** Why the grace of a VM can rule out its failover: the guest goes on writing, and its replicas get older. */
+/**
+ * Returns a message if a VM's host-loss grace can prevent its failover. The guest keeps writing during the grace, so
+ * its replica may become older than `maxLossSeconds`.
+ */
 export function graceProblem(state: ClusterState, spec: VmSpec): string | undefined {
   const { maxLossSeconds, hostLossGraceSeconds: graceSeconds = 0 } = spec;
   if (maxLossSeconds === undefined || graceSeconds === 0) return undefined;
   const settings = state.cluster?.settings;
   const resetMs = [...state.hosts()].reduce((longest, host) => Math.max(longest, resetWaitMs(settings, host)), 0);
   const leaseSeconds = Math.ceil((leaderLimitMs(leaseTimingOf(settings)) + resetMs) / 1000);
-  const roomSeconds = maxLossSeconds - longestInterval(maxLossSeconds) - leaseSeconds;
-  if (graceSeconds <= roomSeconds) return undefined;
+  const slackSeconds = maxLossSeconds - longestInterval(maxLossSeconds) - leaseSeconds;
+  if (graceSeconds <= slackSeconds) return undefined;
   const effect = graceSeconds + leaseSeconds > maxLossSeconds ? 'never fails' : 'may not fail';
   const wayOut = inForce(state, 8)
     ? 'remove the grace, and let the cluster wait instead: `n3xctl cluster set replica-wait=DURATION`'

@@ -10,7 +10,7 @@ function givenToGuests({ spec }: Network): unknown {
   return [spec.dns ?? [], spec.ipv4?.gateway, spec.ipv6?.gateway];
 }
 
-/** For a network on a bridge with VLANs. */
+/** Returns the notes for a new or changed network on a bridge with VLANs. */
 function vlanNotes(state: ClusterState, before: Network | undefined, { name, spec }: Network): Note[] {
   const { bridge, vlan, trunk, untagged } = spec.link ?? {};
   if (bridge === undefined) return [];
@@ -30,7 +30,7 @@ function vlanNotes(state: ClusterState, before: Network | undefined, { name, spe
   return [{ code: 'BehindRouter', message }];
 }
 
-/** For a new or changed network. */
+/** Returns the notes for a new or changed network. */
 export function networkNotes(state: ClusterState, before: Network | undefined, after: Network): Note[] {
   const notes = vlanNotes(state, before, after);
   if (before !== undefined && !same(givenToGuests(before), givenToGuests(after)))
@@ -45,9 +45,9 @@ export function networkNotes(state: ClusterState, before: Network | undefined, a
     notes.push({ code: 'OutsideLimited', message });
   }
   // A new network has no VMs that could match.
-  const [nobody] = before === undefined ? [] : added.flatMap((rule) => unmatchedEnd(state, after.name, rule) ?? []);
-  if (nobody !== undefined) {
-    const message = `no VM on network ${after.name} matches ${selectorWords(nobody).join(' and ')} yet`;
+  const [unmatched] = before === undefined ? [] : added.flatMap((rule) => unmatchedEnd(state, after.name, rule) ?? []);
+  if (unmatched !== undefined) {
+    const message = `no VM on network ${after.name} matches ${selectorWords(unmatched).join(' and ')} yet`;
     notes.push({ code: 'RuleUnmatched', message });
   }
   return notes;

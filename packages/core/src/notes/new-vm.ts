@@ -16,12 +16,17 @@ import { specNotes } from './spec.ts';
 import { startOrderNotes } from './start-order.ts';
 import { emptyMemberNotes } from './successors.ts';
 
-/** Why a VM will restart whenever it moves. Undefined too if it has nowhere to move. */
+/**
+ * Returns why a VM cannot migrate live, and so restarts whenever it moves. Undefined if it can, or if it has nowhere to
+ * move.
+ */
 export function whyNeverLive(state: ClusterState, spec: VmSpec): string | undefined {
   return state.hostCount > 1 && spec.placement.host === undefined ? specObstacle(spec) : undefined;
 }
 
-/** Volumes that begin empty, although the data of the VM's predecessor is still there. */
+/**
+ * Yields a note for each new volume that starts empty, although a former VM of the same name has left its data behind.
+ */
 function* emptyVolumes(state: ClusterState, vm: string, volumes: readonly Volume[]): Generator<Note> {
   const fresh = volumes.filter(({ from }) => from === undefined).map(({ name }) => name);
   if (fresh.length === 0) return;
@@ -35,7 +40,7 @@ function* emptyVolumes(state: ClusterState, vm: string, volumes: readonly Volume
   }
 }
 
-function* ofReusedDisk(volumes: readonly Volume[], boot: Boot): Generator<Note> {
+function* reusedDiskNotes(volumes: readonly Volume[], boot: Boot): Generator<Note> {
   const fresh = machineVolumes(boot).filter(({ name }) => !volumes.some((one) => one.name === name && one.from));
   if (fresh.length > 0) {
     const flags = fresh.map(({ name }) => `--volume name=${name},from=UID`).join(' ');
@@ -49,7 +54,7 @@ function* ofReusedDisk(volumes: readonly Volume[], boot: Boot): Generator<Note> 
   }
 }
 
-function* ofInstaller(disk: Volume | undefined, { os, diskBus, cdroms }: Boot): Generator<Note> {
+function* installerNotes(disk: Volume | undefined, { os, diskBus, cdroms }: Boot): Generator<Note> {
   const isos = cdroms.filter((one) => one !== null).length;
   if (isos > 0 && disk === undefined)
     yield { code: 'NoDisk', message: 'it has no disk to install to: for that, create it with --disk SIZE' };
@@ -60,7 +65,7 @@ function* ofInstaller(disk: Volume | undefined, { os, diskBus, cdroms }: Boot): 
   }
 }
 
-function* ofOwnSystem(
+function* imageBasedNotes(
   state: ClusterState,
   vm: string,
   spec: VmSpec,
@@ -69,8 +74,8 @@ function* ofOwnSystem(
 ): Generator<Note> {
   const disk = source.volumes.find((one) => !isMachineVolume(one));
   const image = disk?.image;
-  if (disk?.from !== undefined) yield* ofReusedDisk(source.volumes, boot);
-  else if (image === undefined) yield* ofInstaller(disk, boot);
+  if (disk?.from !== undefined) yield* reusedDiskNotes(source.volumes, boot);
+  else if (image === undefined) yield* installerNotes(disk, boot);
   else if (state.table('image').get(imageNameFor(vm, image))?.content?.type === 'iso')
     yield {
       code: 'DiskFromIso',
@@ -80,7 +85,7 @@ function* ofOwnSystem(
   const hasOwnLogin = boot.cdroms.length > 0 || boot.order.includes('net') || disk?.from !== undefined;
   if (boot.cloudInit && !hasOwnLogin && (source.sshKeys ?? boot.passwordHash ?? boot.userData) === undefined)
     yield { code: 'NoLogin', message: 'nobody can log in to a cloud image without a password or a key' };
-  // Only the images of the catalogue are known to show a login there.
+  // Only the images of the catalogue are known to show a login on the serial port.
   if (!isCatalogueRef(image ?? '') && same(spec.readiness, DEFAULT_READINESS)) {
     const message = 'it is ready only when its serial port shows a login: if its system has none, use --ready process';
     yield { code: 'NoSerialLogin', message };
@@ -92,7 +97,7 @@ export function newVmNotes(state: ClusterState, name: string, spec: VmSpec): Not
   const { source } = spec;
   if (source.kind !== 'inline') return [...specNotes(state, spec), ...startOrderNotes(state, name, spec)];
   const notes = [...emptyVolumes(state, name, source.volumes), ...source.volumes.flatMap(smallDiskNotes)];
-  if (source.boot !== undefined) notes.push(...ofOwnSystem(state, name, spec, source, source.boot));
+  if (source.boot !== undefined) notes.push(...imageBasedNotes(state, name, spec, source, source.boot));
   notes.push(...specNotes(state, spec), ...startOrderNotes(state, name, spec));
   // User networking is the default, so it is worth a note only to somebody who has asked for high availability.
   const wantsUptime = spec.failover === 'restart' || spec.maxLossSeconds !== undefined;
@@ -103,7 +108,10 @@ export function newVmNotes(state: ClusterState, name: string, spec: VmSpec): Not
   return notes;
 }
 
-/** About the VMs of a new set. Its field `replicas` counts them, and its user may have meant replicas of the data. */
+/**
+ * Returns notes about the members of a new set. The field `replicas` counts VMs, but the user may have meant replicas
+ * of the data.
+ */
 export function newMemberNotes(state: ClusterState, set: Parameters<typeof emptyMemberNotes>[1]): Note[] {
   const { name, template: spec, replicas } = set;
   const empty = emptyMemberNotes(state, set);

@@ -1,4 +1,7 @@
-/** The consequences of a new or changed object. The routes of single objects and the plans of collections both ask here. */
+/**
+ * Collects the notes (consequences for the user) on a new or changed object. Both the API routes for single objects and
+ * the plans of collections use this.
+ */
 
 import type { Declarable } from '../machine/collection/members.ts';
 import { same } from '../machine/state/difference.ts';
@@ -13,7 +16,7 @@ import { followNotes } from './followed.ts';
 import { imageNotes } from './image.ts';
 import { networkNotes } from './network.ts';
 import { newMemberNotes, newVmNotes } from './new-vm.ts';
-import { newsAmong } from './once.ts';
+import { withoutKnown } from './once.ts';
 import { fixedFlakeNotes } from './own-flake.ts';
 import { afterPending, pendingNotes } from './pending.ts';
 import { projectNotes } from './project.ts';
@@ -38,7 +41,10 @@ function guestNotes(state: ClusterState, before: Vm | VmSet | undefined, after: 
   ];
 }
 
-/** `state` has the change, and `before` is undefined for a new object. `rebuild`: a VM or a set is built again. */
+/**
+ * Returns all notes on the change from `before` to `after`. `state` is the state after the change, and `before` is
+ * undefined for a new object. `rebuild` is true if a VM or a set is built again.
+ */
 export function notesOn(
   state: ClusterState,
   before: Declarable | undefined,
@@ -73,7 +79,7 @@ function notesOfKind(state: ClusterState, before: Declarable | undefined, after:
       return projectNotes(state, before?.kind === 'project' ? before : undefined, after);
     case 'backupschedule':
       if (before?.kind !== 'backupschedule') return scheduleNotes(state, undefined, after);
-      return newsAmong(scheduleNotes(state, before, after), scheduleNotes(state, before, before));
+      return withoutKnown(scheduleNotes(state, before, after), scheduleNotes(state, before, before));
     case 'backuptarget':
       return before === undefined ? targetNotes(state, after) : [];
     case 'image':

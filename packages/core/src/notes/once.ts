@@ -1,13 +1,16 @@
-/** A note is said once: by the change that brings it about. */
+/** Filters notes so that each is shown once, by the change that causes it. */
 import { NOTE_LEVELS, type Note } from '../model/note.ts';
 
-/** `notes` without those that were true before the change. */
-export function newsAmong(notes: readonly Note[], known: readonly Note[]): Note[] {
+/** Returns `notes` without those in `known`, which were already true before the change. */
+export function withoutKnown(notes: readonly Note[], known: readonly Note[]): Note[] {
   const messages = new Set(known.map(({ message }) => message));
   return notes.filter(({ message }) => !messages.has(message));
 }
 
-/** What the answer to a repeated request says again. It may be the only answer that its sender sees, so warnings stay. */
+/**
+ * Returns the notes to include again in the response to a repeated request: only the warnings, because this may be the
+ * only response that the sender sees.
+ */
 export function repeatedOf(notes: readonly Note[]): Note[] {
   return notes.filter(({ code }) => NOTE_LEVELS[code] === 'warning');
 }

@@ -14,7 +14,7 @@ export function fixedFlakeNotes(name: string, { source }: VmSpec): Note[] {
   return [{ code: 'FixedFlake', message }];
 }
 
-/** A note if the spec of a user's own flake gets a size. `before` is its spec so far. */
+/** Returns a note if a spec sets vCPUs or memory that the user's own flake overrides. `before` is the previous spec. */
 export function flakeSizeNotes(spec: VmSpec, before?: VmSpec): Note[] {
   if (spec.source.kind !== 'flake') return [];
   const isSet = (field: 'memoryMib' | 'vcpu') =>
@@ -23,7 +23,10 @@ export function flakeSizeNotes(spec: VmSpec, before?: VmSpec): Note[] {
   return settings.length === 0 ? [] : [{ code: 'SizeFromFlake', message: sizeFromFlakeText(settings) }];
 }
 
-/** For a guest of `microvm.vms` that is released on `host`: how that host's configuration takes it back. */
+/**
+ * Returns a note for a guest of `microvm.vms` that is released on `host`. It explains how the host's configuration
+ * takes the guest back.
+ */
 export function releaseNotes({ name, spec: { source }, status }: Vm, host: string): Note[] {
   if (source.kind !== 'flake') return [];
   const { configuration, guest } = parseAttribute(status.evaluated?.guest?.attribute ?? source.attribute);

@@ -7,21 +7,28 @@ import type { Note } from '../model/note.ts';
 import { wantedSpec } from '../model/pending/pending.ts';
 import type { Vm } from '../model/vm/vm.ts';
 
-/** The VM as it will be after its pending changes. Notes on their consequences are given when they are requested. */
+/**
+ * Returns the VM as it will be after its pending changes. Notes on their consequences are given when the changes are
+ * requested.
+ */
 export function afterPending(state: ClusterState, vm: Vm): Vm {
   if (vm.pending === undefined) return vm;
   const draft = draftPending(state, vm);
   return 'vm' in draft ? draft.vm : { ...vm, spec: wantedSpec(vm) };
 }
 
-/** Why the changes that wait for a start could not take effect now. A migration only delays them. */
+/**
+ * Returns why the changes that wait for a start could not take effect now. A migration does not count, because it only
+ * delays them.
+ */
 export function pendingProblem(state: ClusterState, vm: Vm): string | undefined {
-  // A stopped VM fits any host that is large enough. Its start needs more.
+  // A stopped VM fits on any host that is large enough, but a start needs free capacity. So check the VM as if it ran.
   const started: Vm = vm.room === 'released' ? { ...vm, power: 'running' } : vm;
   const draft = awaitingStart(vm).length > 0 && vm.moving === undefined ? draftPending(state, started) : undefined;
   return draft !== undefined && 'error' in draft ? draft.error.message : undefined;
 }
 
+/** Yields notes for the pending changes that an update has applied or dropped. */
 function* endedNotes(before: Vm, after: Vm): Generator<Note> {
   const { name } = after;
   const asked = changedFields(wantedSpec(before), wantedSpec(after));
@@ -35,20 +42,20 @@ function* endedNotes(before: Vm, after: Vm): Generator<Note> {
     yield { code: 'PendingDropped', message: `the pending change of ${causesText(dropped)} of ${name} is dropped` };
 }
 
-/** `state` has the change. */
+/** Returns the notes that tell a user about pending changes. `state` is the state after the update. */
 export function pendingNotes(state: ClusterState, before: Vm, after: Vm): Note[] {
   if ((before.pending ?? after.pending) === undefined) return [];
   const { name } = after;
   const notes = [...endedNotes(before, after)];
   const fields = awaitingStart(after);
   if (fields.length > 0) {
-    // The start after a restore is not one that applies them.
+    // The start after a restore does not apply pending changes.
     const isRestoring = after.stoppedForRestore !== undefined;
     const verb = after.power === 'running' || isRestoring ? 'restart' : 'start';
-    const ways = `\`n3xctl vm ${verb} ${name}\` applies it, and \`n3xctl vm revert ${name}\` drops it`;
+    const advice = `\`n3xctl vm ${verb} ${name}\` applies it, and \`n3xctl vm revert ${name}\` drops it`;
     notes.push({
       code: 'ChangesPending',
-      message: `the change of ${causesText(fields)} ${isRestoring ? 'stays pending' : 'waits for the next start'}: ${ways}`,
+      message: `the change of ${causesText(fields)} ${isRestoring ? 'stays pending' : 'waits for the next start'}: ${advice}`,
     });
   }
   const problem = pendingProblem(state, after);

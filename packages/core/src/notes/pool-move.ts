@@ -13,7 +13,7 @@ import { type Vm, type VmSpec, vmVolumes } from '../model/vm/vm.ts';
 import { isPoolInMemory, isThinPool, poolNames } from '../model/volume/pool.ts';
 import { DEFAULT_POOL, lineOf, type VmVolume } from '../model/volume/volume.ts';
 
-function* ofSnapshots(state: ClusterState, { volume, vm }: OwnedVolume, moved: VmVolume): Generator<Note> {
+function* snapshotNotes(state: ClusterState, { volume, vm }: OwnedVolume, moved: VmVolume): Generator<Note> {
   const parts = keptSnapshots(state, volume).flatMap((one) => one.parts.filter(({ line }) => line === lineOf(volume)));
   const staying = parts.filter(({ pool }) => pool !== moved.pool);
   if (staying.length > 0) {
@@ -26,7 +26,7 @@ function* ofSnapshots(state: ClusterState, { volume, vm }: OwnedVolume, moved: V
   if (problem) yield { code: 'SnapshotsEnd', message: `it gets no more scheduled snapshots: ${problem}` };
 }
 
-function* ofReplicas(state: ClusterState, vm: Vm, moved: VmVolume): Generator<Note> {
+function* replicaNotes(state: ClusterState, vm: Vm, moved: VmVolume): Generator<Note> {
   if (replicaPlan(state, vm) === undefined) return;
   const { name } = vm;
   const after = { ...vm, volumes: vmVolumes(vm).map((one) => (one.uid === moved.uid ? moved : one)) };
@@ -47,7 +47,7 @@ function* ofReplicas(state: ClusterState, vm: Vm, moved: VmVolume): Generator<No
   yield { code: 'ReplicasWait', message };
 }
 
-function* ofVm(state: ClusterState, vm: Vm, volume: VmVolume, pool: string): Generator<Note> {
+function* vmNotes(state: ClusterState, vm: Vm, volume: VmVolume, pool: string): Generator<Note> {
   const { name } = vm;
   if ([...state.table('backupschedule').all()].some((one) => selects(one, vm))) {
     const message = `backups of ${name} wait for the end of the move, and the next one reads all of ${volume.name}`;
@@ -87,12 +87,12 @@ export function poolMoveNotes(state: ClusterState, owned: OwnedVolume, pool: str
   };
   return [
     ...(isPoolInMemory(host, pool) ? [inMemory] : []),
-    ...ofSnapshots(state, owned, moved),
-    ...(vm === undefined ? [] : [...ofReplicas(state, vm, moved), ...ofVm(state, vm, volume, pool)]),
+    ...snapshotNotes(state, owned, moved),
+    ...(vm === undefined ? [] : [...replicaNotes(state, vm, moved), ...vmNotes(state, vm, volume, pool)]),
   ];
 }
 
-/** The notes for a file that still has volumes in the pools that they have left. */
+/** Returns a note for each volume that a file still declares in a pool that the volume has left. */
 export function formerPoolNotes(vm: Vm, declared: VmSpec): Note[] {
   return volumeSpecs(declared).flatMap(({ name, from, pool = DEFAULT_POOL }): Note[] => {
     const real = vmVolumes(vm).find((one) => one.name === name);

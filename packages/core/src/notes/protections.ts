@@ -1,4 +1,7 @@
-/** The protections that a change of a VM or a set ends. No request may end one in silence. */
+/**
+ * Notes about protections (backups, network rules, placement rules, snapshots, replicas, failover) that a change of a
+ * VM or set ends. No request may end one without a note.
+ */
 
 import { firstFew } from '../base/first-few.ts';
 import { hasLabels, selects } from '../machine/backup/due.ts';
@@ -37,7 +40,10 @@ function* endedBackups(state: ClusterState, name: string, before: Vm, after: Vm)
   }
 }
 
-/** The other end of a rule may be in another project, so only the VM's own end is named. */
+/**
+ * Yields notes for the network rules that no longer apply to a VM. Only the VM's own end of a rule is named, because
+ * the other end may be in another project.
+ */
 function* endedRules(state: ClusterState, name: string, before: Vm, after: Vm): Generator<Note> {
   const isLost = (selector: GuestSelector) => fits(before, selector) && !fits(after, selector);
   const networksOf = (vm: Vm) => new Set(interfacesOf(vm.spec).flatMap((one) => one.network ?? []));
@@ -61,7 +67,7 @@ function* endedRules(state: ClusterState, name: string, before: Vm, after: Vm): 
   }
 }
 
-/** Placement rules of other VMs find this one by its labels. */
+/** Yields a note if a VM loses labels that placement rules in its project match on. */
 function* endedPlacement(state: ClusterState, name: string, before: Vm, after: Vm): Generator<Note> {
   const lost = labelPairs(before.spec.labels).filter((pair) => !hasPair(after.spec.labels, pair));
   if (lost.length === 0) return;
@@ -117,7 +123,10 @@ function* endedFailover(state: ClusterState, name: string, before: Vm, after: Vm
   yield { code: 'FailoverEnds', message: isForVolumes ? `${ended}, ${wayOut}` : ended };
 }
 
-/** What `before` has, and `after` has not. The notes call the VM `name`, which for a member is its set. */
+/**
+ * Returns notes on the protections that `before` has and `after` lacks. The notes call the VM `name`, which for a
+ * member is the name of its set.
+ */
 export function endedProtections(state: ClusterState, name: string, before: Vm, after: Vm): Note[] {
   return [
     ...endedBackups(state, name, before, after),
@@ -128,7 +137,7 @@ export function endedProtections(state: ClusterState, name: string, before: Vm, 
   ];
 }
 
-/** What a VM has lost since `before`. `state` has the change. */
+/** Returns notes on the protections that a VM has lost since `before`. `state` is the state after the change. */
 export function endedSince(state: ClusterState, before: Vm | undefined): Note[] {
   const after = before && state.vm(before.name);
   return before === undefined || after === undefined ? [] : endedProtections(state, after.name, before, after);

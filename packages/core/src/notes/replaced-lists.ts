@@ -1,4 +1,4 @@
-/** A repeatable flag replaces its whole list, where its user may have meant to add to it. */
+/** Notes for when a repeatable flag has replaced a whole list, although the user may have meant to add to it. */
 import { firstFew } from '../base/first-few.ts';
 import type { Network } from '../model/network/network.ts';
 import { ruleText } from '../model/network/network-rule.ts';
@@ -9,23 +9,26 @@ import { VM_LISTS } from '../model/vm/vm-lists.ts';
 
 /** Maximum number of items that a note names. */
 const NAMED = 4;
-/** These have their own note. */
+/** The flags whose replaced lists have their own note. */
 const TOLD_ELSEWHERE = ['device', 'share'];
 
-/** The items that are gone, as text. Whoever has repeated an item, or has emptied the list, knows what the flag does. */
+/**
+ * Formats the items of `before` if a non-empty list has replaced all of them. Otherwise undefined: a user who has
+ * repeated an item, or has emptied the list, knows what the flag does.
+ */
 function lostText(before: readonly string[], after: readonly string[]): string | undefined {
   if (before.length === 0 || after.length === 0 || after.some((one) => before.includes(one))) return undefined;
   return firstFew(before, NAMED);
 }
 
-/** A label that gets another value is not repeated, and not lost. */
+/** Like {@link lostText}, for labels. A label whose value changes counts as neither repeated nor lost. */
 function lostLabels(before: VmSpec['labels'], after: VmSpec['labels']): string | undefined {
   if (lostText(labelPairs(before), labelPairs(after)) === undefined) return undefined;
   const lost = Object.entries(before).filter(([key]) => !Object.hasOwn(after, key));
   return lost.length === 0 ? undefined : firstFew(labelPairs(Object.fromEntries(lost)), NAMED);
 }
 
-/** For a changed VM or set. */
+/** Returns a note for each list that a change of a VM or set has replaced. */
 export function replacedVmLists(name: string, before: VmSpec, after: VmSpec): Note[] {
   return VM_LISTS.flatMap(({ flag, noun, names }) => {
     const lost =
@@ -40,7 +43,7 @@ export function replacedVmLists(name: string, before: VmSpec, after: VmSpec): No
   });
 }
 
-/** For a changed network. */
+/** Returns a note for each list that a change of a network has replaced. */
 export function replacedNetworkLists({ spec: before }: Network, { name, spec: after }: Network): Note[] {
   const ranges = ({ ipv4, ipv6 }: Network['spec']) => [...(ipv4?.exclude ?? []), ...(ipv6?.exclude ?? [])];
   const rules = ({ rules = [] }: Network['spec']) => rules.map(ruleText);

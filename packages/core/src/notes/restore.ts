@@ -9,13 +9,15 @@ import type { Note } from '../model/note.ts';
 import type { Snapshot } from '../model/snapshot/snapshot.ts';
 import { type Vm, vmVolumes } from '../model/vm/vm.ts';
 
-/** For a VM after the request. */
+/** Returns a note if a VM shuts down for the restore. `vm` is its record after the request. */
 export function stopNotes(vm: Vm | undefined): Note[] {
   if (vm?.stoppedForRestore === undefined) return [];
   return [{ code: 'StopsForRestore', message: `${vm.name} shuts down for the restore, and then starts again` }];
 }
 
-/** For the restore of a whole VM. */
+/**
+ * Returns a note, for the restore of a whole VM, on the volumes that were added after the snapshot and keep their data.
+ */
 export function laterVolumeNotes(vm: Vm, snapshot: Snapshot): Note[] {
   const later = vmVolumes(vm).flatMap((volume) => (partOf(snapshot, volume) === undefined ? volume.name : []));
   if (later.length === 0) return [];
@@ -23,7 +25,10 @@ export function laterVolumeNotes(vm: Vm, snapshot: Snapshot): Note[] {
   return [{ code: 'LaterVolumesStay', message }];
 }
 
-/** The VM with the build of a snapshot, which it gets after its stop. Undefined if it has that build already. */
+/**
+ * Returns the VM as it will be with the snapshot's build, which it gets once it has stopped. Undefined if it has that
+ * build already.
+ */
 export function rolledBackFor(state: ClusterState, vm: Vm, { of }: Snapshot): Vm | undefined {
   const past = vm.revisions?.find(({ generation }) => generation === of?.build && generation !== vm.revision?.restores);
   const draft = past && draftUpdate(new Transaction(state, state.index, 0), vm, { spec: past.spec, restores: past });

@@ -1,4 +1,4 @@
-/** Notes that hold for as long as a VM has its spec. */
+/** Notes about the lasting limitations of a VM's spec, as opposed to the effects of one change. */
 import { firstFew } from '../base/first-few.ts';
 import { hasPassword, withoutSecrets } from '../base/url-secrets.ts';
 import { inForce } from '../machine/in-force.ts';
@@ -13,12 +13,15 @@ import { isPoolInMemory, poolNames } from '../model/volume/pool.ts';
 import { DEFAULT_POOL } from '../model/volume/volume.ts';
 import { hypervisorNotes } from './hypervisor.ts';
 import { maxLossNotes } from './max-loss.ts';
-import { newsAmong } from './once.ts';
+import { withoutKnown } from './once.ts';
 import { flakeSizeNotes } from './own-flake.ts';
 
 const PRIVATE_KEY = /-----BEGIN [A-Z0-9 ]{0,32}PRIVATE KEY|AGE-SECRET-KEY-(?:PQ-)?1[0-9A-Z]{58}/;
 
-/** Earlier versions accepted such specs, so they are not refused. */
+/**
+ * Yields a note for each private key or password in a spec. Such specs are not refused, because earlier versions
+ * accepted them.
+ */
 function* exposedSecrets(spec: VmSpec): Generator<Note> {
   for (const module of spec.source.kind === 'inline' ? spec.source.modules : []) {
     if (module.kind !== 'text' || !PRIVATE_KEY.test(module.text)) continue;
@@ -82,7 +85,10 @@ function unconnected(state: ClusterState, { interfaces }: InlineSource): Note[] 
   return [...messages].map((message) => ({ code: 'NotConnected', message }));
 }
 
-/** `stay` is also the word for the default of many VMs, but only the explicit one holds a VM in a drain. */
+/**
+ * Yields a note when a spec newly sets `failover: stay`. Many VMs also default to `stay`, but only the explicit setting
+ * keeps a VM on its host in a drain.
+ */
 function* boundByStay(state: ClusterState, spec: VmSpec, before?: VmSpec): Generator<Note> {
   const { failover, placement } = spec;
   if (failover !== 'stay' || before?.failover === 'stay' || state.hostCount < 2) return;
@@ -94,7 +100,7 @@ function* boundByStay(state: ClusterState, spec: VmSpec, before?: VmSpec): Gener
   };
 }
 
-/** The limits of a VM with this spec. `before` is its spec so far. */
+/** Returns notes on the limitations of a VM with this spec. `before` is its previous spec. */
 export function specNotes(state: ClusterState, spec: VmSpec, before?: VmSpec): Note[] {
   const { source } = spec;
   const notes = hypervisorNotes(spec, state.hosts());
@@ -140,8 +146,11 @@ const SUBJECTS: Partial<Record<NoteCode, (spec: VmSpec) => unknown>> = {
   GraceTooLong: ({ hostLossGraceSeconds, maxLossSeconds }) => [hostLossGraceSeconds, maxLossSeconds],
 };
 
-/** The limits that a change brings about, and those whose settings it touches. The others have been said. */
+/**
+ * Returns the spec notes that a change causes, and those whose settings it touches. The user has already seen the
+ * others.
+ */
 export function changedSpecNotes(state: ClusterState, spec: VmSpec, before: VmSpec): Note[] {
   const isUntouched = ({ code }: Note) => same(SUBJECTS[code]?.(spec), SUBJECTS[code]?.(before));
-  return newsAmong(specNotes(state, spec, before), specNotes(state, before, before).filter(isUntouched));
+  return withoutKnown(specNotes(state, spec, before), specNotes(state, before, before).filter(isUntouched));
 }

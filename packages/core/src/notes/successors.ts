@@ -1,4 +1,7 @@
-/** What a VM will lack on another host, and what another VM in its place will lack. */
+/**
+ * Notes on what a VM loses when it moves to another host, and on what a successor (a restored copy, or the next member
+ * of a set) lacks.
+ */
 import { firstFew } from '../base/first-few.ts';
 import { isUnwanted } from '../machine/deletion/guard.ts';
 import { replicaPlan } from '../machine/snapshot/replicas.ts';
@@ -26,12 +29,18 @@ function volumesWithoutSettings(vm: Vm): VmVolume[] {
   return vmVolumes(vm).map(({ protection: _, ...volume }) => volume);
 }
 
-/** For a move or a failover. The pools of the new host may ask for no replicas. */
+/**
+ * Returns notes on the protections that a VM loses in a move or a failover. For example, the pools of the new host may
+ * not be replicated.
+ */
 export function relocationNotes(state: ClusterState, vm: Vm, hostId: number | undefined): Note[] {
   return endedProtections(state, vm.name, vm, placedOn(state, vm, hostId));
 }
 
-/** What the copy from a backup lacks on its host, compared with the VM `of`, if that still exists. */
+/**
+ * Returns notes on what a copy restored from a backup lacks on its host, compared with the original VM `of`, if that
+ * still exists.
+ */
 export function copyNotes(state: ClusterState, of: string, name: string, spec: VmSpec, hostId: number): Note[] {
   const original = state.vm(of);
   if (original === undefined) return [];
@@ -46,7 +55,10 @@ export function copyNotes(state: ClusterState, of: string, name: string, spec: V
   return notes;
 }
 
-/** For the deletion of a VM. A set replaces its member from the template, which has no settings of volumes. */
+/**
+ * Returns notes on what the replacement for a deleted member of a set will lack. The set creates it from the template,
+ * which has no settings of volumes.
+ */
 export function deletionNotes(state: ClusterState, vm: Vm | undefined): Note[] {
   if (vm?.memberOf === undefined || isUnwanted(state, vm)) return [];
   const next = { ...vm, volumes: volumesWithoutSettings(vm) };
@@ -59,7 +71,10 @@ export function deletionNotes(state: ClusterState, vm: Vm | undefined): Note[] {
   return [...notes, { code: 'ReplicasUncertain', message }];
 }
 
-/** For a set that grows from `had` members to `replicas`, while earlier members have left their volumes. */
+/**
+ * Returns a note if a set that grows from `had` members to `replicas` gets empty volumes, although earlier members have
+ * left theirs behind.
+ */
 export function emptyMemberNotes(
   state: ClusterState,
   { name, template, replicas }: { readonly name: string; readonly template: VmSpec; readonly replicas: number },
@@ -71,7 +86,7 @@ export function emptyMemberNotes(
     .filter((one) => members.has(one.formerVm) && fresh.includes(one.name))
     .filter(({ deleting, replaced, recreatedAs }) => (deleting ?? replaced ?? recreatedAs) === undefined)
     .sort((a, b) => a.createdAtMs - b.createdAtMs || a.modifiedIndex - b.modifiedIndex);
-  // A second command for the same place would undo the first.
+  // Keep only the newest volume for each member and name, because a second `volume attach` would undo the first.
   const newest = new Map(kept.map((one) => [`${one.formerVm}/${one.name}`, one]));
   const commands = [...newest.values()].map(({ uid, formerVm }) => `\`n3xctl volume attach ${uid} ${formerVm}\``);
   if (commands.length === 0) return [];

@@ -8,14 +8,17 @@ import { isMachineVolume, ROOT_VOLUME } from '../model/vm/boot-limits.ts';
 import { bootOf, type Vm, type VmSpec, vmVolumes } from '../model/vm/vm.ts';
 import type { StoredVolume, VmVolume } from '../model/volume/volume.ts';
 
-/** A guest finds its root by the id of a partition or a file system. Copies of a disk, or of one image, share these ids. */
+/**
+ * Whether a guest might boot from this volume instead of its own disk. A guest finds its root by the id of a partition
+ * or a file system, and copies of one disk or image share these ids.
+ */
 function mayBeBooted(spec: VmSpec, { uid, fsType, name, madeAs = name, madeFrom }: StoredVolume): boolean {
   const root = volumeSpecs(spec).find((one) => !isMachineVolume(one));
   if (bootOf(spec.source) === undefined || root === undefined || root.from === uid || fsType !== 'none') return false;
   return madeAs === root.name || madeAs === ROOT_VOLUME || (madeFrom?.type === 'image' && madeFrom.name === root.image);
 }
 
-/** For a member of a set, which gives up `old`. */
+/** Yields the notes for a member of a set that gives up its volume `old` for the attached one. */
 function* exchangeNotes(vm: string, spec: VmSpec, old: VmVolume): Generator<Note> {
   if (old.created) {
     const message = `the former ${old.name} of ${vm} is detached: \`n3xctl volume attach ${old.uid} ${vm}\` brings it back`;
@@ -27,7 +30,7 @@ function* exchangeNotes(vm: string, spec: VmSpec, old: VmVolume): Generator<Note
   }
 }
 
-/** For the VM `vm` with this spec, which takes the volume `uid`, perhaps `as` another name. */
+/** Returns the notes for attaching the volume `uid` to the VM `vm` with this spec, optionally under the name `as`. */
 export function takenVolumeNotes(state: ClusterState, vm: string, spec: VmSpec, uid: string, as?: string): Note[] {
   const volume = state.table('volume').get(uid);
   if (volume === undefined) return [];
@@ -48,7 +51,10 @@ export function takenVolumeNotes(state: ClusterState, vm: string, spec: VmSpec, 
   return notes;
 }
 
-/** For a VM whose volumes a user has chosen after a recovery. `kept` has the uids of the others, with commas. */
+/**
+ * Returns the notes for a VM whose volumes a user has chosen after a recovery. `kept` has the uids of the volumes that
+ * were not chosen, separated by commas.
+ */
 export function resolvedNotes(before: Vm, { name: vm, spec, volumes = [] }: Vm, kept: string): Note[] {
   const added = volumeSpecs(spec).filter((one) => !volumeSpecs(before.spec).some((old) => same(old, one)));
   const notes = added

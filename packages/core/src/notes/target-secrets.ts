@@ -19,7 +19,9 @@ function isDeliveredTo(hosts: Secret['hosts'], host: string): boolean {
   return hosts === 'all' || hosts.includes(host);
 }
 
-/** For a secret that has got another value. */
+/**
+ * Returns a warning for each backup target whose repository key is this secret, after the secret's value has changed.
+ */
 export function changedKeyNotes(state: ClusterState, secret: Secret): Note[] {
   if (secret.hosts.length === 0) return [];
   return [...state.table('backuptarget').all()]
@@ -30,7 +32,10 @@ export function changedKeyNotes(state: ClusterState, secret: Secret): Note[] {
     }));
 }
 
-/** For a secret that goes only to `hosts` from now on. */
+/**
+ * Returns a warning for each backup target that needs this secret as a file, if some hosts lose it because it now goes
+ * only to `hosts`.
+ */
 export function withdrawnFileNotes(state: ClusterState, secret: Secret, hosts: Secret['hosts']): Note[] {
   const losers = [...state.hosts()]
     .map(({ name }) => name)

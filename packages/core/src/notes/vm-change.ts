@@ -1,4 +1,4 @@
-/** What a change of a VM or a set does to its guests. */
+/** Builds the notes that tell a user how a change of a VM or a set affects its guests. */
 
 import { assert } from '../base/assert.ts';
 import { hasAgentPort } from '../guest/flake-writer.ts';
@@ -31,6 +31,10 @@ export function specOf(object: Vm | VmSet): VmSpec {
   return revision.template;
 }
 
+/**
+ * Explains whether and when an image-based guest gets changed ssh keys. Before command format 7, a guest that has
+ * booted does not get them.
+ */
 function keysNote(state: ClusterState, vm: string, before: VmSpec, after: VmSpec): Note {
   const removed = keysWithout(keysOf(before), keysOf(after));
   const stay = removed.length === 0 ? 'keeps its keys' : `keeps its login for ${keysText(removed)}`;
@@ -42,15 +46,20 @@ function keysNote(state: ClusterState, vm: string, before: VmSpec, after: VmSpec
   return { code: 'KeysDelayed', message };
 }
 
-/** For a VM whose keys n3x no longer sets. A guest may not have lost the keys that earlier updates have removed. */
-function unremovedKeys(vm: Vm | undefined, before: VmSpec): Note[] {
+/**
+ * For a VM whose ssh keys n3x no longer sets: warns that keys removed by earlier updates may still work in the guest.
+ */
+function unremovedKeyNotes(vm: Vm | undefined, before: VmSpec): Note[] {
   const removed = keysWithout(vm?.keyChange?.removed ?? [], keysOf(before));
   if (removed.length === 0) return [];
   const message = `n3x no longer removes ssh keys from this guest, so the login for ${keysText(removed)} may still work: check its authorized_keys`;
   return [{ code: 'KeysStay', message }];
 }
 
-/** The parts of a machine without which its system may not boot. */
+/**
+ * Returns the virtual hardware of an image-based VM whose change may stop its system from booting. Undefined for other
+ * VMs.
+ */
 function hardwareOf({ source }: VmSpec): unknown {
   if (source.kind !== 'inline' || source.boot === undefined) return undefined;
   const { firmware, machine, nic, diskBus, order, tpm } = source.boot;
@@ -58,14 +67,19 @@ function hardwareOf({ source }: VmSpec): unknown {
   return [firmware, machine, nic, order, tpm, buses];
 }
 
-/** The changes that an image-based guest gets late, in part, or never. */
-function* ofOwnSystem(state: ClusterState, { kind, name }: Vm | VmSet, before: VmSpec, after: VmSpec): Generator<Note> {
+/** Yields notes on the changes that an image-based guest gets late, in part, or never. */
+function* imageGuestNotes(
+  state: ClusterState,
+  { kind, name }: Vm | VmSet,
+  before: VmSpec,
+  after: VmSpec,
+): Generator<Note> {
   const old = bootOf(before.source);
   const next = bootOf(after.source);
   if (old === undefined || next === undefined) return;
   const vm = kind === 'vm' ? name : memberName(name, 0);
   if (!haveSameKeys(before, after)) yield keysNote(state, vm, before, after);
-  if (setsKeysAtBoot(before) && !setsKeysAtBoot(after)) yield* unremovedKeys(state.vm(vm), before);
+  if (setsKeysAtBoot(before) && !setsKeysAtBoot(after)) yield* unremovedKeyNotes(state.vm(vm), before);
   for (const { change } of specChanges(before, after)) if (typeof change === 'object') yield change;
   if (old.firmware !== 'secure' && next.firmware === 'secure') {
     const message = `Secure Boot needs UEFI variables with its keys: stop the VM, and run \`n3xctl vm recreate-volumes ${vm} --volume n3x-efi\``;
@@ -82,8 +96,8 @@ function* ofOwnSystem(state: ClusterState, { kind, name }: Vm | VmSet, before: V
   }
 }
 
-/** The user may have meant to add the new devices and folders. */
-function replacedDevices(name: string, before: VmSpec, after: VmSpec): Note[] {
+/** Warns when an update both adds and removes devices or folders, because the user may have meant only to add them. */
+function replacedDeviceNotes(name: string, before: VmSpec, after: VmSpec): Note[] {
   const had = usedDevices(before);
   const has = usedDevices(after);
   const lost = had.filter((one) => !has.includes(one));
@@ -92,8 +106,11 @@ function replacedDevices(name: string, before: VmSpec, after: VmSpec): Note[] {
   return [{ code: 'DevicesReplaced', message }];
 }
 
-/** The new settings have another default, but the spec now names the previous one. */
-function keptFailover(before: Vm | VmSet, spec: VmSpec): Note[] {
+/**
+ * Returns a note if the update keeps the previous failover mode by writing it into the spec, although the new settings
+ * have a different default.
+ */
+function keptFailoverNotes(before: Vm | VmSet, spec: VmSpec): Note[] {
   const { failover, ...others } = spec;
   const old = specOf(before);
   if (before.kind === 'vm' && before.assignment === null) return [];
@@ -103,41 +120,47 @@ function keptFailover(before: Vm | VmSet, spec: VmSpec): Note[] {
   return [{ code: 'FailoverKept', message }];
 }
 
-function failedBefore(before: Vm | VmSet, spec: VmSpec): Note[] {
+/** Warns if `spec` needs a new build, and the latest revision with the same spec failed. */
+function failedSpecNotes(before: Vm | VmSet, spec: VmSpec): Note[] {
   const past = [...(before.revisions ?? [])].findLast((one) => same('spec' in one ? one.spec : one.template, spec));
   if (past?.outcome !== 'failed' || buildCauses(specOf(before), spec).length === 0) return [];
   return [{ code: 'FailedBefore', message: `this spec has failed before: ${past.message ?? 'it did not get ready'}` }];
 }
 
-/** The members of a set get its template one by one, so the first stands for all. */
+/**
+ * Returns notes on the protections that the change ends, such as backups or failover. All members of a set get the same
+ * template in turn, so only the first is checked.
+ */
 function protectionNotes(state: ClusterState, before: Vm | VmSet, after: Vm | VmSet): Note[] {
   const { name } = after;
   if (after.kind === 'vm') return before.kind === 'vm' ? endedProtections(state, name, before, after) : [];
-  const places = Array.from({ length: after.replicas }, (_, ordinal) => state.vm(memberName(name, ordinal)));
-  const member = places.find((vm) => isMember(after, vm));
+  const candidates = Array.from({ length: after.replicas }, (_, ordinal) => state.vm(memberName(name, ordinal)));
+  const member = candidates.find((vm) => isMember(after, vm));
   if (member === undefined) return [];
   const withTemplateOf = (set: Vm | VmSet): Vm => ({ ...member, spec: memberSpec(name, specOf(set)) });
   return endedProtections(state, name, withTemplateOf(before), withTemplateOf(after));
 }
 
-/** What may surprise the user about a new spec. */
+/** Returns notes on the effects of a new spec that may surprise the user. */
 export function changeNotes(state: ClusterState, before: Vm | VmSet, after: Vm | VmSet): Note[] {
   const old = specOf(before);
   const next = specOf(after);
   const ended = protectionNotes(state, before, after);
   return [
-    ...ofOwnSystem(state, after, old, next),
+    ...imageGuestNotes(state, after, old, next),
     ...ended,
-    ...replacedDevices(after.name, old, next),
+    ...replacedDeviceNotes(after.name, old, next),
     ...replacedVmLists(after.name, old, next),
-    // Beside the end of its failover, the kept setting would read as the opposite.
-    ...(ended.some(({ code }) => code === 'FailoverEnds') ? [] : keptFailover(before, next)),
-    ...failedBefore(before, next),
+    // Next to a note that failover ends, a note that the failover setting is kept would read as a contradiction.
+    ...(ended.some(({ code }) => code === 'FailoverEnds') ? [] : keptFailoverNotes(before, next)),
+    ...failedSpecNotes(before, next),
     ...startOrderNotes(state, after.name, next, old),
   ];
 }
 
-/** For plans and dry runs: when a new spec takes effect. Empty if only {@link changeNotes} can tell. */
+/**
+ * Returns a note, for plans and dry runs, on when a new spec takes effect. Empty if only {@link changeNotes} can tell.
+ */
 export function effectNotes(before: Vm | VmSet, after: Vm | VmSet, rebuild = false): Note[] {
   const old = specOf(before);
   const next = specOf(after);
@@ -165,7 +188,10 @@ export function effectNotes(before: Vm | VmSet, after: Vm | VmSet, rebuild = fal
   return [{ code: 'GuestSwitches', message }];
 }
 
-/** Why this guest cannot switch now, as far as its status shows. */
+/**
+ * Returns why the guest cannot switch to a new build in place, as far as its status shows. Undefined if nothing
+ * prevents it.
+ */
 function guestObstacle(vm: Vm): string | undefined {
   const { status, spec } = vm;
   if (status.runState !== undefined) return `its guest stands still (${status.runState})`;
@@ -173,12 +199,12 @@ function guestObstacle(vm: Vm): string | undefined {
   if (spec.source.kind === 'flake') return undefined;
   if (!hasAgentPort(vm))
     return `it has no port for a guest agent, which needs --hardware ${NEWEST_HARDWARE} and a free slot`;
-  // Generated guests have reported their units for as long as they can switch.
+  // Every generated guest that can switch also reports its failed units, so a missing report means an older build.
   const isOld = status.phase === 'running' && status.failedUnits === undefined;
   return isOld ? 'its present build cannot switch' : undefined;
 }
 
-/** How a guest comes to use a larger volume. */
+/** Explains how the guest's file system grows after its volume was enlarged. */
 export function growthNote(fsType: VmVolume['fsType'], isDeclared = false): Note {
   if (isDeclared)
     return {
@@ -201,7 +227,7 @@ export function grownVolumeNotes(before: Vm | VmSet, after: Vm | VmSet): Note[] 
   return [...new Set(grown.map(({ fsType }) => fsType))].map((fsType) => growthNote(fsType));
 }
 
-/** A note if an earlier spec, from a rollback or a backup, has keys that were removed since. */
+/** Warns if an earlier spec, from a rollback or a backup, brings back ssh keys that were removed since. */
 export function returningKeyNotes(name: string, present: VmSpec | undefined, earlier: VmSpec): Note[] {
   const back = present === undefined ? [] : keysWithout(keysOf(earlier), keysOf(present));
   if (back.length === 0) return [];
@@ -209,7 +235,10 @@ export function returningKeyNotes(name: string, present: VmSpec | undefined, ear
   return [{ code: 'KeysReturn', message }];
 }
 
-/** A user who restores a snapshot thinks of the data, and may not expect its memory or its ports. */
+/**
+ * Lists the settings that a snapshot restore rolls back. The user thinks of the data, and may not expect memory or
+ * ports to change.
+ */
 export function restoredHardwareNotes(before: Vm, after: Vm | undefined): Note[] {
   const causes = after === undefined ? [] : buildCauses(before.spec, after.spec);
   if (causes.length === 0) return [];
@@ -218,7 +247,10 @@ export function restoredHardwareNotes(before: Vm, after: Vm | undefined): Note[]
   ];
 }
 
-/** What else changes when a VM or a set goes back to an earlier build. `state` has the change, unless it is `coming`. */
+/**
+ * Returns notes on what else changes when a VM or a set rolls back to an earlier build. `state` is the state after the
+ * rollback. If the rollback is not applied yet, `coming` is the VM as it will be.
+ */
 export function rollbackNotes(state: ClusterState, before: Vm | VmSet | undefined, coming?: Vm): Note[] {
   const after = before && (coming ?? state.table(before.kind).get(before.name));
   if (before === undefined || after === undefined) return [];

@@ -1,7 +1,10 @@
 /**
- * The work of one host with backup targets and exported files. Actions are messages: `perform` returns immediately, and
- * the outcome comes back as a `backupDone` input. Actions end with n3xd. A job has at most one action at a time.
- * Those of several jobs may use one target.
+ * The port for the backup jobs of one host: its work with backup targets and exported files. Actions are messages:
+ * `perform` returns immediately, and the outcome comes back as a `backupDone` input. Actions end when n3xd exits. A job
+ * has at most one action at a time, but several jobs may use the same target at once.
+ *
+ * A step is an intermediate restic snapshot of a long backup, on which the next run builds. A slice is one of the parts
+ * in which a check reads a repository.
  */
 import type { Cursor, Manifest } from '../model/backup/backup-job.ts';
 import type { BackupTarget, Slices, StateResult } from '../model/backup/backup-target.ts';
@@ -11,7 +14,7 @@ import type { Snapshot } from '../model/snapshot/snapshot.ts';
 import type { HostVolume, VmVolume } from '../model/volume/volume.ts';
 
 /** A VM as of one moment. */
-interface Saved {
+interface CapturedVm {
   readonly manifest: Manifest;
   /** Undefined for a VM without volumes. */
   readonly snapshot: Snapshot | undefined;
@@ -30,20 +33,20 @@ export type BackupAction = { readonly job: string } & (
       readonly type: 'save';
       readonly target: BackupTarget;
       readonly facts: BackupFacts;
-      /** Whether the cluster's state follows the VM. */
+      /** Whether to store the cluster's state after the VM. */
       readonly withState?: boolean;
-      /** Images of this host that follow the VM, unless the target has them. */
+      /** Images of this host to store after the VM, unless the target already has them. */
       readonly templates?: readonly Image[];
       /** Whether hosts of earlier releases must be able to restore it. */
       readonly isForOldHosts?: true;
       /** An earlier backup, and the snapshot from which it was made. Either may be gone. */
       readonly parent?: { readonly id: string; readonly base: Snapshot | undefined };
-    } & Saved)
+    } & CapturedVm)
   /** Send a VM to the job's client. */
-  | ({ readonly type: 'export'; readonly target?: undefined } & Saved)
+  | ({ readonly type: 'export'; readonly target?: undefined } & CapturedVm)
   /**
-   * Create volumes with the data of a backup. None of them exists until all data has passed its checks. It goes on
-   * where an earlier action for these volumes was.
+   * Create volumes with the data of a backup. None of them exists until all data has passed its checks. Resumes where
+   * an earlier action for these volumes stopped.
    */
   | {
       readonly type: 'restore';
@@ -51,14 +54,14 @@ export type BackupAction = { readonly job: string } & (
       readonly backup: string;
       readonly volumes: readonly FilledVolume[];
     }
-  /** The same with a file from the job's client. */
+  /** Like `restore`, but from a file that the job's client sends. */
   | { readonly type: 'import'; readonly target?: undefined; readonly volumes: readonly FilledVolume[] }
   /** Check the structure of a repository. Then read one backup, or all data. */
   | {
       readonly type: 'verify';
       readonly target: BackupTarget;
       readonly backup: string | undefined;
-      /** Do only one slice of that: the first, or the one after these. */
+      /** Check only one slice: the first (`none`), or the next after the slices already done. */
       readonly after?: Slices | 'none';
       /** An earlier action has read the backup up to here. */
       readonly from?: Cursor | undefined;
@@ -89,13 +92,16 @@ export type BackupAction = { readonly job: string } & (
 /** One action of this type. */
 export type BackupActionOf<T extends BackupAction['type']> = Extract<BackupAction, { type: T }>;
 
-/** What an action that went well has to say. */
+/** The result of a successful action. */
 export interface BackupResult {
   /** After `save`. `addedBytes` are the bytes that the repository did not have. */
   readonly made?: { readonly id: string; readonly addedBytes: number; readonly hasSteps: boolean };
   /** After `saveState`, and `save` with the state. Its failure does not fail the action. */
   readonly state?: StateResult;
-  /** After an action with templates. `saved` are those that the target has now. Their failure does not fail the action. */
+  /**
+   * After an action with templates. `saved` lists the templates that the target now has. A failed template does not
+   * fail the action.
+   */
   readonly templates?: {
     readonly saved: readonly { readonly image: string; readonly backup: string }[];
     readonly added: number;
@@ -103,7 +109,7 @@ export interface BackupResult {
     readonly hasSteps: boolean;
     readonly failure?: string;
   };
-  /** After a `verify` of one slice. They include that one. */
+  /** After a `verify` of one slice: the progress of the check, including that slice. */
   readonly slices?: Slices;
   /** After `list` and `copy`. */
   readonly listing?: Listing;
@@ -111,7 +117,7 @@ export interface BackupResult {
   readonly sourceListing?: Listing;
   /** After `copy`: its ids, and why one of them has failed. */
   readonly tried?: { readonly ids: readonly string[]; readonly failure?: string | undefined };
-  /** After a `forget` that has deleted nothing for this reason. */
+  /** Set after a `forget` that has deleted nothing because the server is append-only. */
   readonly isAppendOnly?: true;
 }
 
@@ -124,7 +130,7 @@ export type BackupOutcome =
       readonly isPoolFull?: true;
       readonly isTargetFull?: true;
       readonly isUnreadable?: true;
-      /** Set unless the cause is known to last. */
+      /** Marks a failure that may be transient. Set unless the cause is known to be permanent. */
       readonly isPassing?: true;
     };
 

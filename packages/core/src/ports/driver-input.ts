@@ -1,3 +1,4 @@
+/** The inputs that the host's drivers send to the loop: outcomes of actions, progress and observations. */
 import type { Cursor } from '../model/backup/backup-job.ts';
 import type { HostFacts, HostSettings } from '../model/host/host.ts';
 import type { BackupOutcome } from './backups.ts';
@@ -27,7 +28,7 @@ export type DriverInput =
   | {
       readonly type: 'backupMoved';
       readonly token: number;
-      /** How much of volumes the action has read or written so far, and how much that will be at its end. */
+      /** The bytes of volume data that the action has read or written so far. `totalBytes` is the amount at its end. */
       readonly bytes: number;
       readonly totalBytes?: number;
       /** For work that counts no bytes: how much of it is done, from 0 to 1. */

@@ -56,7 +56,9 @@ export interface DriverVm {
   };
   /** The result of this build on the VM's previous host. The same result must run here. */
   readonly made?: Built & { readonly evaluated?: Evaluated };
-  /** In place of `made` if only an agent vouches for it. This host must build from these sources itself. */
+  /**
+   * Replaces `made` if only an agent host vouches for the build. This host must then build from these sources itself.
+   */
   readonly claimed?: Pick<Built, 'runner' | 'pins'>;
   /** The version of a user's own flake that the leader has found for a new build. */
   readonly flakePin?: Pin;
@@ -65,17 +67,21 @@ export interface DriverVm {
   /** With `isExact`: the runner that a switched guest has booted. If this host can get it, it becomes `oldRunner`. */
   readonly booted?: string;
   /**
-   * Versions for the flake that n3x writes: of the previous build, the VM's set or the cluster. For one with `agentId`,
-   * here or in `claimed`, the host must read the reference itself, and fail if it finds another version.
+   * Source versions for the flake that n3x writes. They come from the previous build, the VM's set or the cluster. If a
+   * pin here or in `claimed` has an `agentId`, the host must resolve the reference itself, and fail if it finds a
+   * different version.
    */
   readonly pins?: readonly Pin[];
   /** NixOS's `system.stateVersion` for the flake that n3x writes. Absent before the first build. */
   readonly stateVersion?: string;
-  /** The uids of its volumes that a snapshot or a replica has put in the place of others. Absent when there are none. */
+  /**
+   * The uids of the volumes that were restored from a snapshot or a replica, and replace earlier volumes. Absent when
+   * there are none.
+   */
   readonly restoredVolumes?: readonly string[];
   /** Names of the declared volumes that a new build must still use; see `droppedVolumeProblem`. */
   readonly neededVolumes?: readonly string[];
-  /** Those of their paths that it must keep. The other volumes follow their mount points. */
+  /** The paths of those volumes that a new build must keep. The other volumes follow their mount points. */
   readonly neededPaths?: readonly string[];
   /** Paths that have lost their volumes. The guest does not start with an empty image or share there. */
   readonly detachedPaths?: readonly string[];
@@ -88,13 +94,16 @@ export interface DriverVm {
   readonly fenced: boolean;
   /** Set while `fenced` may change for a guest that runs. {@link ObservedVm.fenceIndex} confirms it. */
   readonly fenceIndex?: number;
-  /** With `fenced`: the watchdog freezes its process, and does not kill it. Only {@link DriverPort.watch} gives it. */
+  /**
+   * With `fenced`: the watchdog freezes the VM's process instead of killing it. Set only in calls of
+   * {@link DriverPort.watch}.
+   */
   readonly freezes?: true;
   /** With `freezes`: it runs on for this many ms after the watchdog has fired. */
   readonly graceMs?: number;
   /**
-   * For a stop that waits for the guest. `expired`: kill it now. `held`: the time limit is suspended, and restarts afterwards.
-   * Only {@link DriverPort.watch} gives it.
+   * For a stop that waits for the guest. `expired`: kill the guest now. `held`: the time limit is suspended, and
+   * restarts afterwards. Set only in calls of {@link DriverPort.watch}.
    */
   readonly stopLimit?: 'expired' | 'held' | undefined;
   /**
@@ -104,7 +113,7 @@ export interface DriverVm {
   readonly volumes?: readonly AttachedVolume[];
 }
 
-/** The id of the image in each CD-ROM drive; null for an empty one. */
+/** The id of the image in each CD-ROM drive; null for an empty drive. */
 export type Cdroms = readonly (string | null)[];
 
 /** One action on one VM. Each VM has at most one in progress. */
@@ -214,8 +223,8 @@ export interface ObservedVm {
     readonly again?: readonly number[];
   };
   /**
-   * A description of its owner, when n3x made it for another cluster or host. It is then treated like any VM that n3x does not
-   * manage.
+   * Describes the owner of a VM that n3x made for another cluster or host. Such a VM is treated like any VM that n3x
+   * does not manage.
    */
   readonly leftBy?: string;
   readonly currentRunner?: string;
@@ -241,7 +250,7 @@ export interface ObservedVm {
   readonly cdroms?: Cdroms;
   /** The result of the last `keys` action on this process, as far as this run of the daemon knows. */
   readonly keys?: ObservedKeys;
-  /** A device or folder that its process has lost, with the way out. One line. */
+  /** One line that names a device or folder that the VM's process has lost, and the remedy. */
   readonly lacks?: string;
   /** It has no process, but the volume of a share is still mounted. A stop unmounts it. */
   readonly hasMounts?: true;
@@ -251,11 +260,13 @@ export interface ObservedVm {
   readonly lastExit?: LastExit;
   /** Its last stop had to kill it. A start does not change this. */
   readonly killed?: Killed;
-  /** The fencing watchdog has frozen its process. Only {@link DriverPort.thaw} lets it go on. */
+  /** The fencing watchdog has frozen the VM's process. Only {@link DriverPort.thaw} resumes it. */
   readonly frozen?: true;
   /** The `fenceIndex` of the watched VM, once the watchdog treats its process as `fenced` says. A frozen one stays fenced. */
   readonly fenceIndex?: number;
-  /** When its process was last thawed, or went on after a `runState`, as far as this run of the daemon knows. */
+  /**
+   * When the VM's process was last thawed, or resumed from a paused `runState`, as far as this run of the daemon knows.
+   */
   readonly thawedAtMs?: number;
   /** The fencing watchdog has recorded that it killed the last process. Nothing has been started since. */
   readonly leaseLost?: true;
@@ -280,7 +291,10 @@ export interface ObservedVm {
 export interface ShutdownOrder {
   /** Names of the VMs whose guests must not begin to shut down. */
   readonly held: readonly string[];
-  /** Whether n3xd must stay, even after its last guest, because other hosts need the quorum for their order. */
+  /**
+   * Whether n3xd must keep running after its last guest has stopped, because other hosts need the quorum for their
+   * shutdown order.
+   */
   readonly staysUp: boolean;
 }
 
@@ -294,7 +308,10 @@ export interface UsedVolume {
   readonly isOpen?: true;
 }
 
-/** The result of setting the ssh keys of one generation. It contains no text from the guest, so a guest cannot fill the log. */
+/**
+ * The result of setting the ssh keys of one generation. It contains no text from the guest, so a guest cannot fill the
+ * log.
+ */
 export interface ObservedKeys {
   readonly generation: number;
   /** `confirmed`: the guest has said that it has them. `noAgent` becomes `failed` when an agent appears. */
@@ -314,7 +331,7 @@ export interface LastExit {
   readonly crashed?: string | undefined;
 }
 
-/** Sources of guests, each as the `stored` of a pin. */
+/** The sources of guests that the host keeps. Each is named by the `stored` field of its pin. */
 export interface KeptSources {
   /** Protect these from garbage collection, and release all others. */
   readonly keep: readonly string[];
@@ -332,8 +349,8 @@ export interface DriverPort {
    */
   cancel(token: number): void;
   /**
-   * Resumes a frozen process, unless `untilMs` on the boot clock has passed by then. This is no action: it does not
-   * wait for the VM's action, which may itself wait for the guest. An observation shows the result.
+   * Resumes a frozen process, unless `untilMs` on the boot clock has passed by then. This is not an action: it does not
+   * wait for the VM's current action, which may itself wait for the guest. An observation shows the result.
    */
   thaw(name: string, untilMs: number): void;
   /** Tells the driver which sources to keep. It tries once, in the background. */

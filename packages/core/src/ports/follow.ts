@@ -2,7 +2,10 @@
 import type { ErrorBody } from '../base/errors.ts';
 import type { Changing, CommitPlan, Follow, NamedCommit } from '../model/follow/follow.ts';
 
-/** Each action has the follow as the leader saw it. A request takes effect only while that record is current. */
+/**
+ * An action for a follow. Each carries the follow's record as the leader saw it. A request takes effect only while that
+ * record is current.
+ */
 export type FollowAction =
   /** Fetch the branch, and examine its head. */
   | { readonly type: 'fetch'; readonly follow: Follow }
@@ -23,7 +26,7 @@ export interface FetchedHead extends NamedCommit {
 export type FollowOutcome =
   | { readonly type: 'fetched'; readonly head: FetchedHead }
   | { readonly type: 'planned'; readonly plan: CommitPlan }
-  /** Without `changed`, the request has found nothing to do. */
+  /** An API request has succeeded. `changed` is false if it found nothing to do. */
   | { readonly type: 'requested'; readonly changed: boolean }
   /** The API or the planner has refused. */
   | { readonly type: 'refused'; readonly error: ErrorBody }

@@ -21,7 +21,10 @@ export type ImageAction =
       readonly id: string;
       readonly pool: string;
       readonly limitMib: number;
-      /** A volume in a snapshot of this host is taken as it is. An interrupted attempt begins again. */
+      /**
+       * A volume in a snapshot on this host is used without conversion. An interrupted attempt starts from the
+       * beginning.
+       */
       readonly source: Exclude<ImageSource, { type: 'vm' }> | ({ readonly type: 'snapshot' } & PartRef);
       readonly format?: ImageRequest['format'];
     }
@@ -51,7 +54,7 @@ export interface ObservedImage {
   readonly pool: string;
   /** Present when it is whole and durable. */
   readonly content?: ImageContent;
-  /** Who put it there. Several clusters may have left images with the same id. */
+  /** The cluster and host that created it. Several clusters may have left images with the same id. */
   readonly mark?: Mark;
 }
 

@@ -1,22 +1,26 @@
-/** The driver's part in live migrations. `move` is always the Raft index at which the move began. */
+/**
+ * The actions and observations of the VM driver for live migrations. The field `move` is always the Raft index at which
+ * the migration began.
+ */
 
 import type { LiveProgress } from '../model/move/live.ts';
 import type { AttachedVolume } from '../model/volume/volume.ts';
 import type { PartRef } from './snapshots.ts';
 
 /**
- * Makes the new process a receiver, whose epoch is its move. The process never executes its guest before `resume`. It gets
- * new copies in the place of volumes without a mirror, and ends if its transfer breaks before it is whole.
+ * Starts the new process as the receiver of a live migration. Its epoch equals the migration's `move`. The process
+ * never executes its guest before `resume`. It gets new copies of the volumes that have no mirror, and exits if the
+ * transfer breaks before it is complete.
  */
 export interface Incoming {
   readonly sourceId: number;
   /** Set for a guest that has switched to the system of `current`. The process starts from this runner, which is `oldRunner`. */
   readonly booted?: string | undefined;
-  /** By uid of a volume: the room that it takes, and a snapshot on this host from which its copy may begin. */
+  /** By volume uid: the space that the volume uses, and a snapshot on this host that can be the base of its copy. */
   readonly copies: Readonly<Record<string, { readonly usedBytes: number; readonly base: PartRef | undefined }>>;
 }
 
-interface OfMove {
+interface MoveRef {
   readonly name: string;
   readonly uid: string;
   readonly move: number;
@@ -24,8 +28,8 @@ interface OfMove {
 
 /** An action of a live migration. */
 export type LiveAction =
-  /** Begin to send the running guest to the receiver on `targetId`. Observations show how that goes on. */
-  | (OfMove & {
+  /** Begin to send the running guest to the receiver on `targetId`. Observations show the progress. */
+  | (MoveRef & {
       readonly type: 'send';
       readonly targetId: number;
       readonly volumes: readonly AttachedVolume[];
@@ -35,7 +39,7 @@ export type LiveAction =
    * End this host's transfer, and let its guest execute. A receiver's copies become the volumes, and `isReady` replaces the
    * first probe. Does nothing without a process of this move.
    */
-  | (OfMove & { readonly type: 'resume'; readonly volumes: readonly AttachedVolume[]; readonly isReady: boolean });
+  | (MoveRef & { readonly type: 'resume'; readonly volumes: readonly AttachedVolume[]; readonly isReady: boolean });
 
 /**
  * One side of a live migration. It outlives the daemon, the process and a power cut. Only a stop, the next start or the sender's
@@ -45,9 +49,11 @@ export interface Transfer {
   readonly move: number;
   readonly side: 'sender' | 'receiver';
   /**
-   * `letGo`: the sender has sent everything, and stays paused. `whole`: the receiver has everything, its copies are durable,
-   * and the sender has said that it let go. `broken`: it cannot go on, and the guest may be paused. After a restart of the
-   * daemon, every phase but `resumed` is `broken`.
+   * - `letGo`: the sender has sent everything, and stays paused.
+   * - `whole`: the receiver has everything, its copies are durable, and the sender has reported `letGo`.
+   * - `broken`: the transfer cannot continue, and the guest may be paused.
+   *
+   * After a restart of the daemon, every phase but `resumed` is `broken`.
    */
   readonly phase: 'copying' | 'letGo' | 'whole' | 'broken' | 'resumed';
   readonly progress?: LiveProgress | undefined;
@@ -55,11 +61,14 @@ export interface Transfer {
   readonly sinceMs?: number | undefined;
   /** With `broken`: the cause, in one line. */
   readonly problem?: string | undefined;
-  /** With `resumed`: how long the guest stood still. */
+  /** With `resumed`: how long the guest was paused. */
   readonly pauseMs?: number | undefined;
 }
 
-/** Whether a guest may be paused for a live migration. Then only `resume` may let it go on. */
+/**
+ * Whether a live migration is in progress, so that the guest may be paused for it. Only `resume` may then unpause the
+ * guest.
+ */
 export function isUnderWay(transfer: Pick<Transfer, 'phase'> | undefined): boolean {
   return transfer !== undefined && transfer.phase !== 'resumed';
 }

@@ -1,6 +1,9 @@
-/** Marks on a host's disk that say who created something. */
+/**
+ * A mark is a record on a host's disk that says which cluster and host created something, such as a VM, an image or a
+ * snapshot.
+ */
 
-/** A member of a cluster. */
+/** Identifies the creator as a member of a cluster. */
 export interface Mark {
   /** Id of its cluster. */
   readonly cluster: string;

@@ -1,8 +1,8 @@
 /**
- * The mirrors of one host. Actions are messages: `perform` returns immediately, and the outcome comes back to the loop
- * as a `mirrorDone` input, after a `mirrorsObserved` input that shows the effect. Every action is idempotent. A mirror
- * has at most one action in progress, and one `answer` and one `compare` beside it: `open` may wait for that
- * answer. A `close` may end a `format`. Observations arrive in the order in which they were made.
+ * The port for the mirrors of one host. Actions are messages: `perform` returns immediately, and the outcome comes back
+ * to the loop as a `mirrorDone` input, after a `mirrorsObserved` input that shows the effect. Every action is
+ * idempotent. A mirror has at most one action in progress, plus one `answer` and one `compare`, because `open` may wait
+ * for that answer. A `close` may abort a `format`. Observations arrive in the order in which they were made.
  */
 import type { MirrorEngine } from '../model/mirror/mirror.ts';
 import type { FileSystem } from '../model/volume/volume.ts';
@@ -48,11 +48,11 @@ export type MirrorWork =
   | { readonly type: 'begin' }
   /** DRBD: look for the peer. With `discards`, this host loses a split brain. */
   | { readonly type: 'connect'; readonly discards: boolean }
-  /** DRBD: drop the connection without a word, as if the link had failed. */
+  /** DRBD: drop the connection without notifying the peer, as if the link had failed. */
   | { readonly type: 'disconnect' }
   /** DRBD: note that the image has all data of this epoch. */
   | { readonly type: 'stamp'; readonly epoch: number }
-  /** DRBD: answer the request to go on without the peer. */
+  /** DRBD: grant or refuse the request to continue without the peer. */
   | { readonly type: 'answer'; readonly ask: string; readonly isGranted: boolean }
   /**
    * Become primary, or map the image, and stamp the epoch. Never by force. Ceph: first shut out `formerClients`, and create
@@ -71,7 +71,7 @@ export type MirrorWork =
   | { readonly type: 'shutOut'; readonly client: string }
   /** Give the open device its first content, unless it has that: a file system, or the data of `from` and then zeros. */
   | { readonly type: 'format'; readonly fsType: FileSystem; readonly label: string; readonly from?: MirrorSource }
-  /** DRBD: give this host's image room for the size of the mirror. The device keeps its size. */
+  /** DRBD: enlarge this host's image to the size of the mirror. The device keeps its size. */
   | { readonly type: 'enlarge' }
   /** Give the open device the size of the mirror. DRBD stops at the smaller image. */
   | { readonly type: 'grow' }
@@ -81,7 +81,9 @@ export type MirrorWork =
   | { readonly type: 'repair' }
   /** Show the size of the open device to the guest of `vm`, if that runs. */
   | { readonly type: 'announce'; readonly vm: string }
-  /** Become secondary, or unmap. With `isTakenOver`, writes that still wait are let go: their guest never goes on. */
+  /**
+   * Become secondary, or unmap. With `isTakenOver`, pending writes are abandoned, because their guest never resumes.
+   */
   | { readonly type: 'close'; readonly isTakenOver: boolean }
   /** Delete this host's image, or the image in Ceph. */
   | { readonly type: 'remove' };
@@ -118,7 +120,7 @@ export interface ObservedDrbd {
   readonly isPeerOpen?: true;
   /** Set while it allows two primaries. A connected peer gets each change of that. Two hosts that differ in it do not connect. */
   readonly allowsSecond?: true;
-  /** Identifies a waiting request to go on without the peer. DRBD acknowledges no write until it is granted. */
+  /** Identifies a pending request to continue without the peer. DRBD acknowledges no write until it is granted. */
   readonly ask?: string;
 }
 

@@ -13,7 +13,7 @@ export interface NetbootBuild {
 
 export type NetbootAction =
   | NetbootBuild
-  /** Answer machines that boot from the network, or stop that. With `roots`, give up all other builds. */
+  /** Start or stop answering machines that boot from the network. With `roots`, release all other builds. */
   | { readonly type: 'serve'; readonly isOn: boolean; readonly roots: readonly string[] | undefined };
 
 /** The result of an action. */
@@ -24,7 +24,7 @@ export type NetbootOutcome =
   | { readonly type: 'serve'; readonly url: string | undefined; readonly missing?: readonly string[] | undefined }
   | { readonly type: 'failure'; readonly message: string; readonly retriable: boolean };
 
-/** News of the driver. */
+/** What the netboot driver tells the loop. */
 export type NetbootInput =
   | { readonly type: 'netbootDone'; readonly token: number; readonly outcome: NetbootOutcome }
   /** An accepted installer has reported. */

@@ -1,6 +1,6 @@
 /**
- * The networks that n3x connects between hosts, as one host has them. The port keeps the host as it was told last, also
- * when somebody removes a link, and while the cluster has no quorum.
+ * The port for the networks that n3x connects between hosts, as one host has them. It maintains the last configuration
+ * that it was given, even when somebody removes a link, and while the cluster has no quorum.
  */
 
 import type { HostFacts } from '../model/host/host.ts';
@@ -22,7 +22,10 @@ export interface GuestLink {
   readonly shape?: Shape | OwnProfile;
   /** All that it may reach outside its network. Undefined: everything. */
   readonly outside?: readonly OutsideTraffic[];
-  /** Set while its guest still runs on another host, and moves here live. Switches must not hear of it yet. */
+  /**
+   * Set while the guest still runs on another host, during a live migration to this host. Switches must not learn its
+   * new location yet.
+   */
   readonly isIncoming?: true;
 }
 
@@ -54,7 +57,9 @@ export interface HostNetwork {
   readonly subnets: readonly string[];
   /** The host's own addresses on it, as `ADDRESS/PREFIX`. */
   readonly own: readonly string[];
-  /** Further addresses of the host. Every host has the same: it is the gateway of its guests. */
+  /**
+   * Further addresses of the host. They are the same on every host, because each host is the gateway of its own guests.
+   */
   readonly gateways: readonly string[];
   readonly guests: readonly GuestLink[];
   /** Name servers for guests. Empty: the host itself. */
@@ -90,7 +95,10 @@ export interface ClusterPort {
 /** A network that has its own router, and perhaps other machines. */
 export interface ExternalGateway {
   readonly routers: readonly string[];
-  /** Where guests ask their host for names, as `ADDRESS/PREFIX`. Every host has the same. */
+  /**
+   * The addresses to which guests send DNS queries for their host, as `ADDRESS/PREFIX`. They are the same on every
+   * host.
+   */
   readonly nameServers: readonly string[];
   /** Addresses of all guests and of the other hosts. The host reaches other machines as it did without the network. */
   readonly members: readonly string[];
@@ -143,7 +151,7 @@ export interface Sighting {
   readonly tap: string;
   /** From the latest answer of a DHCP server. */
   readonly leased?: string;
-  /** Some of the guest's own, from its ARP packets. */
+  /** Some of the addresses that the guest claims in its ARP packets. */
   readonly claimed: readonly string[];
 }
 
@@ -173,13 +181,13 @@ export type NetworkFacts = Pick<HostFacts, 'firewall' | 'shaping' | 'trunk' | 'b
 /** What the host must implement to connect guests. */
 export interface NetworkPort {
   /**
-   * Replaces what the host should have, and looks at it immediately. Each change of the outcome comes back as a
-   * `networksObserved` input.
+   * Replaces the wanted network configuration, and checks the host against it immediately. Each change of the outcome
+   * comes back as a `networksObserved` input.
    */
   keep(networks: HostNetworks): void;
   /**
-   * Gives the host the address of the cluster until this time, by the clock of leases. It ends then, also without n3xd. At 0 it
-   * ends immediately.
+   * Assigns the cluster's virtual IP to this host until `untilMs` on the lease clock. The assignment then expires, even
+   * if n3xd is not running. A value of 0 ends it immediately.
    */
   assignAddress(address: string, untilMs: number): void;
 }

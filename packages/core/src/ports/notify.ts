@@ -1,10 +1,15 @@
-/** Sends notifications. Unlike other actions, a repeated one is not harmless: the receiver gets the message twice. */
+/**
+ * The port that sends notifications. Unlike other actions, a send is not idempotent: if it is repeated, the receiver
+ * gets the message twice.
+ */
 import type { ChannelSettings, Notice } from '../model/channel/channel.ts';
 
 /** Time in ms after which the driver gives an attempt up. */
 export const SEND_LIMIT_MS = 15_000;
 
-/** One message. Each channel has at most one in progress on a host, unless the leader has given that one up. */
+/**
+ * One message. Each channel has at most one in progress on a host, unless the leader has abandoned the earlier attempt.
+ */
 export interface NotifyAction {
   readonly channel: string;
   readonly settings: ChannelSettings;

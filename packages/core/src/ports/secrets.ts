@@ -1,4 +1,7 @@
-/** The cryptography and the files of secrets. No plain value, data key or private key passes through this port. */
+/**
+ * The port for the cryptography and the files of secrets. No plain value, data key or private key passes through it. A
+ * wrap is a secret's data key, encrypted so that only one reader, such as a host, can open it.
+ */
 import type { Secret, Wrap } from '../model/secret/secret.ts';
 
 /** A secret, and the readers that need a wrap of it. */
@@ -12,7 +15,10 @@ export type SecretAction =
   /** Changes nothing. The driver is idle before its first action, and observes the host from then on. */
   | { readonly type: 'look' }
   | { readonly type: 'readKeys' }
-  /** Makes a new newest key, each time. A key is durable before it is observed. */
+  /**
+   * Generates a seal key, which becomes the newest. Not idempotent: each action adds a key. A key is durable before it
+   * is observed.
+   */
   | { readonly type: 'addKey' }
   | { readonly type: 'dropKeys'; readonly recipients: readonly string[] }
   | { readonly type: 'wrap'; readonly orders: readonly WrapOrder[] }
@@ -20,7 +26,10 @@ export type SecretAction =
   | { readonly type: 'writeFiles'; readonly secrets: readonly Secret[] }
   | { readonly type: 'removeFiles' | 'removeDisks'; readonly names: readonly string[] };
 
-/** The worker begins one action per lane at a time. The write of a VM's disk never overtakes its removal. */
+/**
+ * The lane (queue) of each action type. The worker runs one action per lane at a time. The write of a VM's disk never
+ * overtakes its removal.
+ */
 export const SECRET_LANES = {
   look: 'look',
   readKeys: 'keys',
@@ -38,7 +47,7 @@ export interface FoundSecrets {
   readonly keys: readonly string[] | undefined;
   /** The host's own files. `valueIndex` is undefined for a file of an earlier n3xd. */
   readonly files: readonly { readonly name: string; readonly valueIndex: number | undefined }[];
-  /** The VMs that have a disk with secrets. The driver of VMs has it written at each start. */
+  /** The VMs that have a disk with secrets. The VM driver has that disk written at each start. */
   readonly disks: readonly string[];
 }
 
@@ -49,7 +58,7 @@ export interface Wrapped {
   readonly wraps: Wrap[];
 }
 
-/** The end of an action. A secret that fails does not keep the others of its action back. */
+/** The outcome of an action. A secret that fails does not block the other secrets of the action. */
 export interface SecretOutcome {
   /** One line about the first thing that has failed. */
   readonly failure?: string | undefined;
@@ -67,5 +76,7 @@ export interface SecretPort {
 export type SecretInput =
   | { readonly type: 'secretDone'; readonly token: number; readonly outcome: SecretOutcome }
   | { readonly type: 'secretsObserved'; readonly found: FoundSecrets }
-  /** A request needs a seal key, even without secrets. With `replaces`, that one must not stay the newest. */
+  /**
+   * A request needs a seal key, even if there are no secrets. The key that `replaces` names must not stay the newest.
+   */
   | { readonly type: 'sealKeyWanted'; readonly replaces?: string | undefined };

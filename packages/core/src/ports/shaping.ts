@@ -6,7 +6,10 @@ export const SHAPING_MIN_MS = 1_000;
 
 /** What the port does. */
 export type ShapingAction =
-  /** Replaces any shaping. It ends after `forMs` of a monotonic clock, also without n3xd, and with a reboot. */
+  /**
+   * Replaces any current shaping. The shaping ends after `forMs` on a monotonic clock, even if n3xd is not running, or
+   * at a reboot.
+   */
   | {
       readonly type: 'begin';
       readonly index: number;

@@ -1,7 +1,9 @@
 /**
- * The snapshots on one host. Actions are messages: `perform` returns immediately, and the outcome comes back to the loop
- * as a `snapshotDone` input, after a `snapshotsObserved` input that shows the effect. Every action is idempotent.
- * Snapshots outlive their volumes.
+ * The port for the snapshots on one host. Actions are messages: `perform` returns immediately, and the outcome comes
+ * back to the loop as a `snapshotDone` input, after a `snapshotsObserved` input that shows the effect. Every action is
+ * idempotent. Snapshots outlive their volumes.
+ *
+ * A view is a temporary snapshot that a running QEMU serves without copying the disks.
  */
 
 import type { Moment } from '../model/snapshot/snapshot.ts';
@@ -25,7 +27,7 @@ export interface SnapshotVolume extends HostVolume {
   readonly unfillableMib?: number;
 }
 
-/** The reason of an action that has failed for lack of room. */
+/** The reason of an action that has failed for lack of disk space. */
 export const DISK_FULL = 'DiskFull';
 
 /** One action on one snapshot. Each snapshot has at most one in progress, but `drop` may follow the others. */
@@ -84,7 +86,7 @@ export interface ObservedSnapshot {
   readonly moment?: Moment;
   /** MiB of data in each volume. Present with `moment`, if the host has measured them. */
   readonly used?: readonly { readonly uid: string; readonly mib: number }[];
-  /** Who put it there. Several clusters may have left snapshots with the same id. */
+  /** The cluster and host that created it. Several clusters may have left snapshots with the same id. */
   readonly mark?: Mark;
 }
 

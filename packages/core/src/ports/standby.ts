@@ -1,6 +1,7 @@
 /**
- * The runners that a host holds in advance: for VMs of other hosts, and for a commit that waits. Actions are messages, and idempotent. A `standbyObserved` input
- * that shows the effect of an action comes before its `standbyDone`.
+ * The port for the runners that a host holds in advance: for VMs of other hosts, and for a Git commit that waits to be
+ * applied. Actions are messages, and idempotent. A `standbyObserved` input that shows the effect of an action comes
+ * before its `standbyDone`.
  */
 
 import type { DriverVm } from './driver.ts';
@@ -22,8 +23,10 @@ export interface HeldRunner {
   readonly runner: string;
 }
 
-/** Whether a held runner is the result of a `build`. */
-export function isAhead(runner: string | undefined): boolean {
+/**
+ * Whether a held runner is the result of a `build` action. Such a runner is named by its commit, not by a store path.
+ */
+export function isBuiltAhead(runner: string | undefined): boolean {
   return runner !== undefined && runner !== '' && !runner.startsWith('/');
 }
 

@@ -1,8 +1,11 @@
-/** The driver's part in switching a running guest to the system of another runner. */
+/**
+ * The actions and observations of the VM driver for a switch: activating the NixOS system of a new runner in a running
+ * guest, without a restart.
+ */
 
 import type { Probe } from '../model/vm/health.ts';
 
-interface OfSwitch {
+interface SwitchRef {
   readonly name: string;
   readonly uid: string;
   /** The generation of the build, and the number of the attempt at it in this process, from 1. */
@@ -10,21 +13,27 @@ interface OfSwitch {
   readonly attempt: number;
 }
 
-/** The guest goes back to the last system that it has kept `timerSeconds` after the activation has ended or used up its time. */
+/**
+ * The time limits of a switch. The guest's timer fires `timerSeconds` after the activation has ended or timed out. The
+ * guest then reverts to the last system that it has kept.
+ */
 export interface SwitchTimes {
   readonly activationSeconds: number;
   readonly timerSeconds: number;
 }
 
-/** An action of a switch. Neither waits for the guest, or does anything without a process: {@link ObservedSwitch} has the result. */
+/**
+ * An action of a switch. Neither action waits for the guest, and both do nothing if the VM has no process.
+ * {@link ObservedSwitch} has the result.
+ */
 export type SwitchAction =
   /**
    * Begin to switch the guest to the system of `current`, in place of any earlier switch. `probes` are asked once the activation
    * has ended.
    */
-  | (OfSwitch & { readonly type: 'switch'; readonly probes: readonly Probe[] } & SwitchTimes)
+  | (SwitchRef & { readonly type: 'switch'; readonly probes: readonly Probe[] } & SwitchTimes)
   /** Record that this switch may stay. The driver then cancels the guest's timer, also after a restart of the daemon. */
-  | (OfSwitch & { readonly type: 'keep' });
+  | (SwitchRef & { readonly type: 'keep' });
 
 /**
  * - `sending`: the guest gets the store paths that it lacks. The driver limits the time.
@@ -52,7 +61,10 @@ export interface ObservedSwitch {
   readonly generation: number;
   readonly attempt: number;
   readonly phase: SwitchPhase;
-  /** When it began, when its activation began, when the daemon saw that end, or when it was approved: the last of these, on the boot clock. */
+  /**
+   * The time, on the boot clock, of the latest of these events: the switch began, its activation began, the daemon saw
+   * the activation end, or the switch was approved.
+   */
   readonly sinceMs: number;
   /** The last runner before it that the guest has kept. Absent if there is only the booted one. */
   readonly keptRunner?: string | undefined;
@@ -64,6 +76,6 @@ export interface ObservedSwitch {
   readonly units?: { readonly failed: readonly string[]; readonly failedBefore: readonly string[] } | undefined;
   /** With `trial`: the changed units that NixOS does not restart, as with `restartIfChanged = false`. */
   readonly skipped?: readonly string[] | undefined;
-  /** With `trial`: set until all probes have succeeded. It has the error of the first one that did not. */
+  /** With `trial`: the error of the first probe that has not succeeded. Absent once all probes have succeeded. */
   readonly probeSaid?: string | undefined;
 }

@@ -1,10 +1,12 @@
 /**
- * The NixOS system of one host. Actions are messages: `perform` returns immediately. A `systemObserved` input that
- * shows the effect of an action comes before its `systemDone` input. Every action is idempotent.
+ * The port for the NixOS system of one host. Actions are messages: `perform` returns immediately. A `systemObserved`
+ * input that shows the effect of an action comes before its `systemDone` input. Every action is idempotent.
  *
  * A change of the system is a transaction with a record on the host's disk. Its decision is made once, by one atomic
  * rename: `keep` or `back`. A timer that needs neither n3xd nor the network decides `back` when the change is not kept
  * in time.
+ *
+ * A turn is the part of a rollout in which this host is updated. The host's hooks run before and after it.
  */
 import type { RolloutCheck, RolloutSpec } from '../model/rollout/rollout.ts';
 import type { RolloutMode } from '../model/rollout/rollout-host.ts';
@@ -23,8 +25,9 @@ export interface SystemChange {
 }
 
 /**
- * What ends a change without a fault of the new system, which may then be tried again. `aborted`: the rollout does not want
- * it any more. `restarted`: the host has. `changed`: somebody else has switched the host.
+ * The causes that end a change without a fault of the new system, which may then be tried again. `aborted`: the rollout
+ * no longer wants the change. `restarted`: the host has restarted. `changed`: somebody else has switched the host's
+ * system.
  */
 export const INTERRUPTIONS = ['aborted', 'restarted', 'changed'] as const;
 /** One of `INTERRUPTIONS`. */
@@ -60,9 +63,11 @@ export type SystemAction =
   | { readonly type: 'hook'; readonly hook: 'before' | 'after'; readonly turn: HookedTurn }
   /** Remove the note of a turn. */
   | { readonly type: 'forgetTurn' }
-  /** Remove the record of a finished change. If that was kept, its previous system stays protected as the way back. */
+  /**
+   * Remove the record of a finished change. If the change was kept, the previous system stays protected for a rollback.
+   */
   | { readonly type: 'forget'; readonly token: number }
-  /** Leave the way back to the garbage collector. */
+  /** Release the protected previous system to the garbage collector. */
   | { readonly type: 'release' };
 
 /** The outcome of building a host's configuration. */
@@ -73,7 +78,7 @@ export interface BuiltSystem {
   readonly from?: string;
   /** Null when the build has failed for good, or several times. */
   readonly to: string | null;
-  /** Set if the cause of that may pass. */
+  /** Set if the cause of the build's failure may be transient. */
   readonly retriable?: true;
   readonly way: RolloutMode;
   /** What differs, or why the build failed. */
@@ -114,7 +119,10 @@ export interface ObservedChange {
   readonly interrupted?: Interruption;
 }
 
-/** A turn whose first hook has begun. Only this daemon knows the outcomes, so the next one repeats the hooks. */
+/**
+ * A turn whose first hook has begun. The outcomes are only in this daemon's memory, so the hooks run again after a
+ * restart of the daemon.
+ */
 export interface ObservedTurn extends HookedTurn {
   readonly before?: PartOutcome;
   readonly after?: PartOutcome;
@@ -138,7 +146,10 @@ export interface ObservedSystem {
   readonly turn?: ObservedTurn;
 }
 
-/** Outcome of an action. A failed action is tried again later, unless that is `final`: it can never succeed. */
+/**
+ * The outcome of an action. A failed action is retried later, unless the failure is `final`: the action can never
+ * succeed.
+ */
 export type SystemOutcome =
   | { readonly ok: true }
   | { readonly ok: false; readonly message: string; readonly final?: true };

@@ -4,14 +4,17 @@ import type { PeerAddress, PeerMessage } from '../wire/peer-message.ts';
 
 export type { PeerAddress };
 
-/** An agent's pauses between two dials, in ms per host. They spread the handshakes of a server that comes back. */
+/**
+ * The first and the last back-off between an agent's dials, in ms per host. They spread out the handshakes when a
+ * server comes back.
+ */
 export const CROWD_MS = { first: 10, last: 30 } as const;
 
 /** Limits the streams of a host in a large cluster. */
 export interface Dialling {
   /** The peers to connect to. */
   readonly only: ReadonlySet<NodeId>;
-  /** Whether it also connects to any other peer, for as long as that one has a stream to this host. */
+  /** Whether the host also connects to any other peer, for as long as that peer has a stream to this host. */
   readonly answers: boolean;
 }
 

@@ -31,13 +31,13 @@ export type VolumeAction =
    */
   | { readonly type: 'restore'; readonly volume: HostVolume; readonly from: PartRef }
   /**
-   * Create a declared volume with the data at its place in the directory of the stopped VM `vm`. The original stays valid. The
-   * next start of the VM with this volume takes it out of the way.
+   * Create a declared volume from the existing data at its path in the directory of the stopped VM `vm`. The original
+   * stays valid until the next start of the VM with this volume, which clears it from that path.
    */
   | { readonly type: 'adopt'; readonly volume: HostVolume; readonly vm: string }
   /**
-   * The reverse: put its data at its place, and then stamp it as released for the transfer that began at Raft index
-   * `transfer`. The volume stays valid.
+   * The reverse of `adopt`: put the volume's data at its path in the VM's directory, and then stamp the volume as
+   * released for the transfer that began at Raft index `transfer`. The volume stays valid.
    */
   | { readonly type: 'release'; readonly volume: HostVolume; readonly vm: string; readonly transfer: number }
   /** Enlarge the image to `volume.sizeMib`, and tell a running guest if its hypervisor can. Never shrinks it. */
@@ -74,8 +74,9 @@ export type VolumeAction =
       readonly guest?: PoolWriter;
     }
   /**
-   * Turn that copy into an image of the volume, stamped with `move`, and let the guest go on with it. The guest never runs
-   * between these two steps, even if the daemon dies. Fails unless the copy has all writes. The old image stays.
+   * Turn the copy from `copyToPool` into an image of the volume, stamped with `move`, and switch the guest to it. The
+   * guest never runs between these two steps, even if the daemon dies. Fails unless the copy has all writes. The old
+   * image stays.
    */
   | { readonly type: 'switch'; readonly volume: HostVolume; readonly move: number; readonly guest?: PoolWriter }
   /** Delete the copy and nothing else. It first ends a `copyToPool`. An interrupted `switch` may finish instead. */
@@ -136,11 +137,14 @@ export interface FoundVolumes {
   readonly full?: readonly string[];
   /** The pools that have volumes, and are short of space. */
   readonly low?: readonly { readonly pool: string; readonly space: PoolSpace }[];
-  /** The pools that work, and are not sound. */
+  /** The pools that work, but are not healthy. */
   readonly unsound?: readonly { readonly pool: string; readonly health: PoolHealth }[];
   /** Uids of volumes and copies that exist but cannot be read, unless they are known to belong to others. */
   readonly unreadable?: readonly string[];
-  /** New facts of pools that have come back. The facts from the start of the daemon may describe another disk. */
+  /**
+   * New facts of pools that have become usable again. The facts from the start of the daemon may describe a different
+   * disk.
+   */
   readonly measured?: readonly PoolFacts[];
 }
 

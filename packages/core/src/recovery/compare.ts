@@ -47,7 +47,7 @@ export interface Assessment {
   readonly warnings: readonly string[];
 }
 
-/** Whether `a` is more advanced than `b`. */
+/** Whether log position `a` is more advanced than `b`: a higher term, or the same term and a higher index. */
 export function moreAdvanced(a: RecoveryReport['last'], b: RecoveryReport['last']): boolean {
   return a.term > b.term || (a.term === b.term && a.index > b.index);
 }
@@ -77,9 +77,9 @@ export function commonUpTo(a: RecoveryReport, b: RecoveryReport): number {
 
 /** Whether `nodes` alone are a quorum of `conf`. */
 export function isQuorum(conf: ConfState, nodes: ReadonlySet<NodeId>): boolean {
-  const half = (voters: readonly NodeId[]): boolean =>
+  const hasMajority = (voters: readonly NodeId[]): boolean =>
     voters.length === 0 || voters.filter((id) => nodes.has(id)).length >= majoritySize(voters.length);
-  return conf.voters.length > 0 && half(conf.voters) && half(conf.votersOutgoing);
+  return conf.voters.length > 0 && hasMajority(conf.voters) && hasMajority(conf.votersOutgoing);
 }
 
 /** Whether the last comparison found that the state of this survivor differs from another host's. */
@@ -87,6 +87,7 @@ export function stateDiffers({ host, hosts }: RecoveryReport): boolean {
   return hosts.some(({ id, differs }) => id === host.id && differs === true);
 }
 
+/** Throws unless there is at least one report, all are from one cluster, and no host has two. */
 function checkReports(reports: readonly RecoveryReport[]): void {
   const [first, ...others] = reports;
   if (first === undefined) throw new N3xError(ERROR_CODES.invalid, 'there are no reports to compare');
@@ -149,10 +150,12 @@ export function assess(reports: readonly RecoveryReport[], here?: NodeId): Asses
   };
 }
 
+/** Returns the voters of `conf` that have no report. */
 function absentees(conf: ConfState, reported: ReadonlySet<NodeId>): ReadonlySet<NodeId> {
   return new Set([...conf.voters, ...conf.votersOutgoing].filter((id) => !reported.has(id)));
 }
 
+/** Returns the entries of `other` that the log of `best` lacks, and that the recovery therefore discards. */
 function discardedOf(best: RecoveryReport, other: RecoveryReport): Discarded[] {
   const from = commonUpTo(best, other) + 1;
   if (from > other.last.index) return [];

@@ -34,11 +34,12 @@ function describeCommand(command: Command, hostName: (id: number) => string): st
   }
 }
 
-/** `vmUnplaceable` as `vm unplaceable`. */
+/** Splits a camel-case name into words: `vmUnplaceable` becomes `vm unplaceable`. */
 function words(type: string): string {
   return type.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
 }
 
+/** Returns the name or id of the command's object after a space, or an empty string. */
 function objectOf(command: Command): string {
   if ('name' in command && typeof command.name === 'string') return ` ${command.name}`;
   if ('id' in command && typeof command.id === 'string') return ` ${command.id}`;

@@ -1,4 +1,8 @@
-/** Leaves out the settings that would keep the VMs of a lost cluster off its only host. A set loses them as a whole. */
+/**
+ * Fits the VMs of a lost cluster onto the only host of the restored cluster, by removing the settings that would keep
+ * them off that host. A drop is one such change of a spec. The drops of a set's member also apply to the set's
+ * templates.
+ */
 import { type Drop, dropCdrom, dropHost, dropPool, dropped, dropsFor, reportsOf } from '../machine/backup/left-out.ts';
 import { restoredMachine } from '../machine/backup/restored-vm.ts';
 import { type Misfit, misfits } from '../machine/placement/fit.ts';
@@ -13,10 +17,13 @@ import { poolEngine } from '../model/mirror/mirror.ts';
 import { type Vm, vmVolumes } from '../model/vm/vm.ts';
 import { poolNames } from '../model/volume/pool.ts';
 
-/** Rules that need no new build, and that `vm update` puts back. A VM that lacks memory or a device waits for a user. */
-const RULES: readonly Drop['rule'][] = ['require', 'feature', 'apart', 'at-most', 'max-loss', 'failover'];
+/**
+ * The rules that may be dropped: they need no new build, and `vm update` can restore them. A VM that lacks memory or a
+ * device waits for a user instead.
+ */
+const DROPPABLE_RULES: readonly Drop['rule'][] = ['require', 'feature', 'apart', 'at-most', 'max-loss', 'failover'];
 
-/** What a VM names, and the host does not have. */
+/** Returns the drops for what the VM names but the host lacks: a pin to another host, pools and CD-ROM images. */
 function missingDrops(state: ClusterState, vm: Vm, host: Host): Drop[] {
   const pools = poolNames(host).sort((a, b) => (freeMib(state, host, b) ?? 0) - (freeMib(state, host, a) ?? 0));
   // One host cannot fill a DRBD pool.
@@ -34,7 +41,8 @@ function missingDrops(state: ClusterState, vm: Vm, host: Host): Drop[] {
   return drops;
 }
 
-function without(vm: Vm, drops: readonly Drop[]): Vm {
+/** Returns the VM with the drops applied to its spec and to the pools of its volumes. */
+function withDrops(vm: Vm, drops: readonly Drop[]): Vm {
   const spec = dropped(vm.spec, drops);
   if (!drops.some(({ rule }) => rule === 'pool')) return { ...vm, spec };
   const newPool = (name: string) => drops.find(({ moves }) => moves?.volume === name)?.moves?.pool;
@@ -42,7 +50,7 @@ function without(vm: Vm, drops: readonly Drop[]): Vm {
   return withVolumes({ ...vm, spec }, volumes);
 }
 
-/** The drops of each VM, if all the others were on the host already. */
+/** Returns the drops that each VM needs, assuming that all the other VMs are already on the host. */
 function dropsOf(state: ClusterState, vms: readonly Vm[], host: Host): Map<Vm, Drop[]> {
   const crowded = ClusterState.fromRecords(state.index, [...state.records()]);
   const assignment = { hostId: host.id, epoch: state.index };
@@ -52,24 +60,27 @@ function dropsOf(state: ClusterState, vms: readonly Vm[], host: Host): Map<Vm, D
   const found = new Map<Vm, Drop[]>();
   for (const vm of vms) {
     const missing = missingDrops(state, vm, host);
-    const asked = without(vm, missing);
+    const asked = withDrops(vm, missing);
     crowded.put(vm);
     const against = misfits(asked, host, crowded.indexes).filter(isKnown);
     crowded.put({ ...vm, assignment });
     const drops = against.flatMap((one) => dropsFor(one, asked.spec, host));
-    found.set(vm, [...missing, ...drops.filter(({ rule }) => RULES.includes(rule))]);
+    found.set(vm, [...missing, ...drops.filter(({ rule }) => DROPPABLE_RULES.includes(rule))]);
   }
   return found;
 }
 
-/** Changes the VMs without a host, and their sets. Returns a note for each setting, with the way to put it back. */
+/**
+ * Changes the unassigned VMs and their sets so that they fit onto `host`. Returns a note for each dropped setting,
+ * which says how to restore it.
+ */
 export function fitOnto(tx: Transaction, host: Host): string[] {
   const vms = [...tx.state.vms()].filter(({ assignment }) => assignment === null);
   const notes = new Set<string>();
   for (const [vm, drops] of dropsOf(tx.state, vms, host)) {
     const machine = restoredMachine(vm, host);
     const identity = machine !== undefined && machine.notes.length > 0 ? { identity: machine.identity } : {};
-    tx.put({ ...without(vm, drops), ...identity });
+    tx.put({ ...withDrops(vm, drops), ...identity });
     const set = tx.state.table('vmset').get(vm.memberOf?.set);
     if (set !== undefined)
       tx.put({ ...set, revisions: set.revisions.map((one) => ({ ...one, template: dropped(one.template, drops) })) });

@@ -43,7 +43,7 @@ export interface TotalLoss {
   readonly source: Source;
   /** The id of the state in that repository. */
   readonly state: string;
-  /** Whether the new host has the disks of the host with its name, and so replaces it. */
+  /** Whether the new host has the disks of the former host of the same name, and so replaces that host. */
   readonly keepsPlace: boolean;
   /** Whether all VMs must run on the new host. */
   readonly isAlone: boolean;
@@ -96,7 +96,7 @@ export function renew(state: ClusterState, options: RenewOptions): Renewed {
   }
   const own = putSuccessor(tx, state.cluster ?? cluster, options);
   if (totalLoss?.isAlone) notes.push(...fitOnto(tx, own));
-  const lost = loseOthers(tx, own);
+  const lost = markOthersLost(tx, own);
   if (successor.type === 'new') forgetVolumeReports(tx, own);
   holdBack(tx, own, options.holdBack ?? new Map());
   notes.push(...pauseFollows(tx));
@@ -115,6 +115,7 @@ export function renew(state: ClusterState, options: RenewOptions): Renewed {
   return { hostId: own.id, meta: { index, term: options.term, confState }, records: [...state.records()], notes };
 }
 
+/** Returns the cluster's record with its new id, the gap in VM ordinals, and an entry for this recovery. */
 function renewedCluster(
   cluster: Cluster,
   from: Pick<Recovery, 'target' | 'state'> | undefined,
@@ -131,6 +132,7 @@ function renewedCluster(
   };
 }
 
+/** Stores the successor's host as a reachable voter, and returns its record. */
 function putSuccessor(tx: Transaction, cluster: Cluster, { successor, atMs }: RenewOptions): Host {
   const up = { membership: 'voter', reachable: true, reachableSinceMs: atMs } as const;
   if (successor.type === 'member') {
@@ -156,7 +158,8 @@ function votingRole({ settings }: Pick<Host, 'settings'>): Host['settings']['rol
   return settings.role === 'agent' ? 'server' : settings.role;
 }
 
-function loseOthers(tx: Transaction, own: Host): string[] {
+/** Marks all other hosts as lost and unreachable. Returns their names. */
+function markOthersLost(tx: Transaction, own: Host): string[] {
   const lost: string[] = [];
   for (const { inOutage: _, ...host } of [...tx.state.hosts()]) {
     if (host.id === own.id) continue;
@@ -164,7 +167,7 @@ function loseOthers(tx: Transaction, own: Host): string[] {
     if (host.membership === 'lost') continue;
     // A host that was leaving is still leaving.
     const membership = host.membership === 'leaving' ? 'leaving' : 'lost';
-    const restarting = perhapsRestarting(tx, host);
+    const restarting = assumedRestartLease(tx, host);
     const lease = restarting === undefined ? {} : { restarting };
     tx.put({ ...host, ...lease, membership, reachable: false, reachableSinceMs: tx.atMs });
   }
@@ -172,22 +175,27 @@ function loseOthers(tx: Transaction, own: Host): string[] {
 }
 
 /**
- * Assumes that the host was promised a restart lease, because the unknown part of the old log may contain that promise.
+ * Returns the restart lease to assume for a lost host, because the unknown part of the old log may have promised it
+ * one.
  */
-function perhapsRestarting(tx: Transaction, { restarting }: Host): Restarting | undefined {
+function assumedRestartLease(tx: Transaction, { restarting }: Host): Restarting | undefined {
   const limits = restartLimits(tx.state.cluster?.settings);
   if (limits === undefined) return restarting;
   const waitMs = Math.max(limits.waitMs, restarting?.waitMs ?? 0);
   return { index: tx.index, sinceMs: tx.atMs, holdMs: limits.holdMs, waitMs };
 }
 
-/** A new machine may lack the volumes of the host that it replaces. They count as unseen until it reports them. */
+/**
+ * Clears the reported usage of the host's volumes, so that they count as unseen until it reports them. A new machine
+ * may lack the volumes of the host that it replaces.
+ */
 function forgetVolumeReports(tx: Transaction, own: Host): void {
   for (const vm of [...tx.state.vmsOnHost(own.id)]) {
     if (vm.volumes !== undefined) tx.put({ ...vm, volumes: vm.volumes.map(({ usedBytes: _, ...volume }) => volume) });
   }
 }
 
+/** Sets the power of the host's VMs in `reasons` to stopped, and records each reason as a warning event. */
 function holdBack(tx: Transaction, own: Host, reasons: ReadonlyMap<string, string>): void {
   for (const vm of [...tx.state.vmsOnHost(own.id)]) {
     const reason = reasons.get(vm.name);

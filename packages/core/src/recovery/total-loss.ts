@@ -1,6 +1,9 @@
 /**
- * Takes the hosts out of a state that has outlived them all. Each VM keeps its power, and its volumes wait for a backup. So
- * no VM starts empty, no set replaces a member, and the state itself says what a repeated restore has left to do.
+ * Removes the hosts from a state that is restored after all hosts were lost. The spare is the machine that continues
+ * the cluster.
+ *
+ * Each VM keeps its power setting, and its volumes wait for a backup. So no VM starts empty, no set replaces a member,
+ * and the state itself says what a repeated restore has left to do.
  */
 
 import { assert } from '../base/assert.ts';
@@ -32,18 +35,27 @@ const NAMED_MAX = 12;
 /** The machine that continues the cluster. Its id is 0, unless it has the disks of a former host. */
 export type Spare = Pick<Host, 'id' | 'name' | 'settings'>;
 
-function hasLost(spare: Spare, volume: VmVolume): boolean {
+/**
+ * Whether the volume's data is lost: it was created, is not on the spare, and has no mirror that the spare can take
+ * over.
+ */
+function isDataLost(spare: Spare, volume: VmVolume): boolean {
   return volume.created && volume.place?.hostId !== spare.id && !canTakeOver(volume, spare);
 }
 
-/** The record of a volume without what only its image had. */
-function bare<T extends VmVolume>(tx: Transaction, volume: T) {
+/**
+ * Returns the volume's record without the fields that describe its lost image. Also deletes the record of its mirror.
+ */
+function forgetImage<T extends VmVolume>(tx: Transaction, volume: T) {
   const { mirror, former: _f, usedBytes: _u, missing: _m, growing: _g, problem: _p, ...rest } = withoutPoolMove(volume);
   const record = tx.state.table('mirror').get(mirror?.name);
   if (record !== undefined) tx.delete(record);
   return rest;
 }
 
+/**
+ * Unassigns a VM, and marks its lost volumes as waiting for a backup. A VM that was being deleted is removed instead.
+ */
 function awaitBackup(tx: Transaction, spare: Spare, vm: Vm): void {
   if (vm.deleting) {
     removeVm(tx, vm);
@@ -59,10 +71,10 @@ function awaitBackup(tx: Transaction, spare: Spare, vm: Vm): void {
     ...kept
   } = withoutMove(vm);
   const volumes = vmVolumes(vm).map(
-    (one): VmVolume => (hasLost(spare, one) ? { ...bare(tx, one), origin: { type: 'outside' } } : one),
+    (one): VmVolume => (isDataLost(spare, one) ? { ...forgetImage(tx, one), origin: { type: 'outside' } } : one),
   );
   const status = withoutProcess(vm.status);
-  // No backup has such disks, and a start would make empty ones.
+  // A VM with disks that no backup has stays stopped, because a start would create empty ones.
   const power = leavesDataBehind(vm) ? 'stopped' : vm.power;
   const phase = leavesDataBehind(vm) ? 'lost' : power === 'running' ? 'pending' : 'stopped';
   tx.putVmStatus(
@@ -71,19 +83,25 @@ function awaitBackup(tx: Transaction, spare: Spare, vm: Vm): void {
   );
 }
 
-/** Returns the volumes without a VM that a user has kept. Their records stay, in case their host returns. */
+/**
+ * Updates the volumes that have no VM and were lost. Returns those that a user has kept: their records stay, in case
+ * their host returns. The records of the others are deleted.
+ */
 function loseDetached(tx: Transaction, spare: Spare): string[] {
   const kept: string[] = [];
   for (const volume of [...tx.state.table('volume').all()]) {
-    if (!hasLost(spare, volume) && !(volume.deleting && volume.place?.hostId !== spare.id)) continue;
-    const record = tx.put(bare(tx, volume));
+    if (!isDataLost(spare, volume) && !(volume.deleting && volume.place?.hostId !== spare.id)) continue;
+    const record = tx.put(forgetImage(tx, volume));
     if ((volume.deleting ?? volume.replaced ?? volume.origin) !== undefined) tx.delete(record);
     else kept.push(`${volume.name} (${volume.uid})`);
   }
   return kept;
 }
 
-/** Returns the VMs that lose snapshots of their users or schedules. */
+/**
+ * Deletes the snapshots that the spare does not hold and that no volume has as its origin. Returns the names of the VMs
+ * that lose snapshots of their users or schedules.
+ */
 function loseSnapshots(tx: Transaction, spare: Spare): string[] {
   const volumes = [...[...tx.state.vms()].flatMap(vmVolumes), ...tx.state.table('volume').all()];
   const needed = new Set(volumes.flatMap(({ origin }) => (origin?.type === 'snapshot' ? origin.snapshot : [])));
@@ -94,7 +112,10 @@ function loseSnapshots(tx: Transaction, spare: Spare): string[] {
   return [...new Set(lost.flatMap(({ purpose, vm }) => (purpose === 'user' || purpose === 'schedule' ? vm : [])))];
 }
 
-/** The spare goes on getting the secrets of its name, which may include the key of a target. */
+/**
+ * Removes `hosts` from the cluster. The spare keeps getting the secrets addressed to its name, which may include the
+ * key of a backup target.
+ */
 function removeHosts(tx: Transaction, spare: Spare, hosts: readonly Host[]): void {
   const delivered = [...tx.state.table('secret').all()].flatMap(({ name, hosts: to }) =>
     to === 'all' ? [] : { name, to },
@@ -114,7 +135,7 @@ function removeHosts(tx: Transaction, spare: Spare, hosts: readonly Host[]): voi
   }
 }
 
-/** A note that names some objects; none without any. */
+/** Returns one note that lists the first of `names`, or no note if there are no names. */
 export function noteOn(names: readonly string[], text: (list: string) => string): string[] {
   return names.length === 0 ? [] : [text(firstFew(names, NAMED_MAX))];
 }
@@ -122,7 +143,7 @@ export function noteOn(names: readonly string[], text: (list: string) => string)
 /** Removes all hosts but the spare. Returns notes about what no backup brings back. */
 export function giveUpHosts(tx: Transaction, spare: Spare): string[] {
   const { state } = tx;
-  // These jobs may have ended well after the state was stored, so none counts against a VM or a schedule.
+  // These jobs may have succeeded after the state was stored, so none counts as a failure of a VM or a schedule.
   for (const { schedule: _, ...job } of activeJobs(state)) {
     if ((job.creates ?? job.replaces) === undefined) tx.delete(job);
     else endJob(tx, job, { ok: false, message: 'the cluster was lost' });
@@ -130,14 +151,14 @@ export function giveUpHosts(tx: Transaction, spare: Spare): string[] {
   for (const { foundVolumes, ...vm } of [...state.vms()])
     if (foundVolumes !== undefined && state.hostByName(foundVolumes.host)?.id !== spare.id) tx.put(vm);
   const vms = [...state.vms()].filter(({ assignment }) => assignment?.hostId !== spare.id);
-  const mirrored = vms.filter((vm) => vmVolumes(vm).some((one) => one.mirror?.peer && hasLost(spare, one)));
+  const mirrored = vms.filter((vm) => vmVolumes(vm).some((one) => one.mirror?.peer && isDataLost(spare, one)));
   for (const vm of vms) awaitBackup(tx, spare, vm);
   const disposable = vms.filter(({ spec, volumes }) => spec.disposable && volumes !== undefined);
   // The work that a host was cordoned for has ended with the cluster.
   for (const { cordonedSinceMs: _, drain: __, ...host } of [...state.hosts()]) tx.put(host);
   const hosts = [...state.hosts()].filter(({ id }) => id !== spare.id);
   const excluded = vms.flatMap((vm) =>
-    vmVolumes(vm).flatMap((one) => (isExcluded(one) && hasLost(spare, one) ? `${vm.name}/${one.name}` : [])),
+    vmVolumes(vm).flatMap((one) => (isExcluded(one) && isDataLost(spare, one) ? `${vm.name}/${one.name}` : [])),
   );
   const names = (objects: readonly { readonly name: string }[]) => objects.map(({ name }) => name);
   removeHosts(tx, spare, hosts);
@@ -158,19 +179,23 @@ export function giveUpHosts(tx: Transaction, spare: Spare): string[] {
 /** A repository, as the spare reaches it. */
 export interface Source {
   readonly settings: TargetSettings;
-  /** Tells a repository that has moved to another address. */
+  /** Identifies the repository even if it has moved to another address. */
   readonly recipient: string;
   readonly stored: readonly Stored[];
   readonly templates?: readonly Stored[] | undefined;
 }
 
+/** Finds the backup target of a repository: by address, else by recipient, else the only target. */
 function targetFor(state: ClusterState, { settings, recipient }: Source): BackupTarget | undefined {
   const all = [...state.table('backuptarget').all()];
   const found = all.find((one) => one.settings.repository === settings.repository);
   return found ?? all.find((one) => one.recipient === recipient) ?? (all.length === 1 ? all[0] : undefined);
 }
 
-/** A state is stored before its own backup is recorded, and it records no copies. */
+/**
+ * Records each VM's newest whole backup in the repository as its last good one on `target`. The restored state may lack
+ * it: a state is stored before its own backup is recorded, and it records no copies.
+ */
 function noteLastBackups(tx: Transaction, target: string, stored: readonly Stored[]): void {
   const own = newestFirst(tx.state, stored).filter((one) => one.isWhole && isOwn(tx.state, one));
   const ofVms = Map.groupBy(own, ({ vmUid }) => vmUid);
@@ -183,7 +208,10 @@ function noteLastBackups(tx: Transaction, target: string, stored: readonly Store
   }
 }
 
-/** The given files are only on the spare, so a target keeps its own. Only another server needs the given login. */
+/**
+ * Returns the target's settings with the given repository address. The given files exist only on the spare, so the
+ * target keeps its own. The given login is used only if the repository is on a different server.
+ */
 function adoptedSettings({ settings: own }: BackupTarget, given: TargetSettings): TargetSettings {
   const { repository } = given;
   return serverOf(own.repository) === serverOf(repository)
@@ -202,7 +230,10 @@ export function imageNotes(state: ClusterState): string[] {
   ];
 }
 
-/** Points the target of this repository to where the spare reaches it, or adds one. Returns its name. */
+/**
+ * Points the repository's backup target to the address at which the spare reaches it, or adds a target. Returns the
+ * target's name.
+ */
 export function adoptTarget(tx: Transaction, source: Source): string {
   const name = `restored-${(tx.state.cluster?.recoveries?.length ?? 0) + 1}`;
   const added: BackupTarget = {

@@ -1,4 +1,4 @@
-/** The value of QEMU's `-cpu` (qemu-cpu-models(7)). */
+/** Builds the value of QEMU's `-cpu` option (qemu-cpu-models(7)). */
 
 import { type BootState, EMULATED, type Processor } from '../model/move/live.ts';
 import { offersFlag, parseCpu } from '../model/placement/cpu-choice.ts';
@@ -7,12 +7,14 @@ import { CPU_FEATURES, ENLIGHTENMENTS } from '../model/placement/cpu-names.ts';
 import { BASIC_HYPER_V } from '../model/vm/hyper-v.ts';
 import { bootOf, type VmSpec } from '../model/vm/vm.ts';
 
+/** Returns the CPU model that exposes the whole processor, for a guest without a named model. */
 function wholeProcessor({ processor }: BootState, { source }: VmSpec): string {
   if (processor === EMULATED) return 'max';
   // As in microvm.nix's runners: QEMU aborts if a microVM gets SGX.
   return bootOf(source) === undefined ? 'host,+x2apic,-sgx' : 'host';
 }
 
+/** Returns the Hyper-V enlightenment flags for the guest. */
 function enlightenments({ processor, hyperV }: BootState, { source }: VmSpec): string[] {
   const ofRunner = bootOf(source)?.os === 'windows' && processor !== EMULATED ? BASIC_HYPER_V : [];
   const flags = hyperV === undefined ? ofRunner : [...ENLIGHTENMENTS.unpack(hyperV)];
@@ -20,7 +22,10 @@ function enlightenments({ processor, hyperV }: BootState, { source }: VmSpec): s
   return flags.map((flag) => (flag === 'hv-spinlocks' ? `${flag}=0x1fff` : flag));
 }
 
-/** The value that gives a guest the CPU of `booted` on the processor `here`. Undefined if its runner's own does that. */
+/**
+ * Returns the `-cpu` value that gives a guest the CPU of `booted` on the processor `here`. Undefined if the runner's
+ * own value already does that.
+ */
 export function cpuValue(booted: BootState, spec: VmSpec, here: Processor): string | undefined {
   const { cpu, flags = [], features, without, hyperV } = booted;
   const on = cpu === undefined ? [] : [...flags, ...CPU_FEATURES.unpack(features)];

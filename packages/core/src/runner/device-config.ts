@@ -1,4 +1,7 @@
-/** The devices of one start, as a file for QEMU's `-readconfig`. Guests name devices by address, so **slots must not change**. */
+/**
+ * Writes the passed-through devices and shared folders of one start as a file for QEMU's `-readconfig`. Guests name
+ * devices by address, so **slots must not change**.
+ */
 
 interface PciFunction {
   readonly address: string;
@@ -17,7 +20,10 @@ export interface PreparedDevices {
   /** The node of each USB device. */
   readonly usb: readonly string[];
   readonly shares: readonly { readonly tag: string; readonly socket: string }[];
-  /** Drivers of graphics cards expect a port above their device. Only q35 gets one. */
+  /**
+   * Whether each PCI device sits behind its own PCIe root port, as drivers of graphics cards expect. Only q35 machines
+   * get ports.
+   */
   readonly hasPorts: boolean;
 }
 
@@ -31,7 +37,8 @@ function section(group: string, id: string, properties: Properties): string {
   return `[${group} "${id}"]\n${lines.join('')}`;
 }
 
-function place(slot: number, at = 0): Properties {
+/** Returns the properties that put a device at a PCI slot and function number. */
+function pciAddress(slot: number, at = 0): Properties {
   return { addr: `${slot.toString(16)}.${at}`, multifunction: 'on' };
 }
 
@@ -58,17 +65,18 @@ function* sections({ pci, usb, shares, hasPorts }: PreparedDevices): Generator<s
       chardev: id,
       tag,
       'queue-size': 1024,
-      ...place(SLOTS.shares, at),
+      ...pciAddress(SLOTS.shares, at),
     });
   }
-  if (usb.length > 0) yield section('device', 'n3x-usb', { driver: 'qemu-xhci', p2: 8, p3: 8, ...place(SLOTS.usb) });
+  if (usb.length > 0)
+    yield section('device', 'n3x-usb', { driver: 'qemu-xhci', p2: 8, p3: 8, ...pciAddress(SLOTS.usb) });
   for (const { id, properties } of usb.map((node, at) => usbDevice(at, node))) yield section('device', id, properties);
   for (const [at, { functions, rom }] of pci.entries()) {
     const bus = `n3x-pci${at}`;
     const slot = SLOTS.pci + at;
-    if (hasPorts) yield section('device', bus, { driver: 'pcie-root-port', chassis: 200 + at, ...place(slot) });
+    if (hasPorts) yield section('device', bus, { driver: 'pcie-root-port', chassis: 200 + at, ...pciAddress(slot) });
     for (const [number, one] of functions.toSorted((a, b) => (a.address < b.address ? -1 : 1)).entries()) {
-      const where = hasPorts ? { bus, ...place(0, number) } : place(slot, number);
+      const where = hasPorts ? { bus, ...pciAddress(0, number) } : pciAddress(slot, number);
       const firmware = rom !== undefined && one === functions[0] ? romProperties(one, rom) : {};
       yield section('device', `${bus}-${number}`, { driver: 'vfio-pci', host: one.address, ...where, ...firmware });
     }

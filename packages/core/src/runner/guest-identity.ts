@@ -1,8 +1,10 @@
-/** Lines of the boot hook that rid a guest of an earlier identity, which cloud-init leaves on its disk. */
+/**
+ * Shell lines for a guest's boot hook. They remove an earlier identity, which cloud-init leaves on the guest's disk.
+ */
 
 /**
- * Changes the machine id once, so the user may choose another. A fresh image has taken this id from the firmware already.
- * The journal is filed by it.
+ * Returns a shell line that sets the machine id only once, so the user may choose another later. A fresh image already
+ * has this id from the firmware. The line restarts journald, because the journal is filed under the machine id.
  */
 export function newMachineId(id: string): string {
   const write = `for file in /etc/machine-id /var/lib/dbus/machine-id; do [ ! -f $file ] || echo ${id} >$file; done`;

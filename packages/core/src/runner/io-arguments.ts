@@ -1,6 +1,7 @@
 /**
- * The arguments by which a start fits the disks and network cards of a QEMU guest to its host. They change the runner's
- * own drives and backends (`-set` in qemu(1)). So they work for n3x's runners and for microvm.nix's, whatever their age.
+ * Builds the QEMU arguments that adapt a guest's disks and network cards to its host at each start. They change the
+ * runner's own drives and backends (`-set` in qemu(1)). So they work for n3x's runners and for microvm.nix's, whatever
+ * their age.
  */
 import { BRIDGE_HELPER } from '../guest/interfaces.ts';
 import { FIRST_HARDWARE, hardwareOf } from '../model/vm/hardware-revision.ts';
@@ -33,7 +34,10 @@ export interface IoSupport {
   readonly bridgeHelper?: string | undefined;
 }
 
-/** Arguments without spaces or special characters of the shell, and what they give the guest. */
+/**
+ * Command-line arguments (`words`), and the I/O features that they give the guest. They contain no spaces or special
+ * characters of the shell.
+ */
 export interface IoArguments extends VmIo {
   readonly words: string[];
 }
@@ -67,12 +71,14 @@ export function driveOptions(settings: DiskSettings, volume: VolumeSupport): str
   ];
 }
 
+/** Describes the faster I/O mode that a volume cannot use, and why. Undefined if it can use all. */
 function fallbackOf({ pool, whyNoDirectIo, whyNoIoUring }: VolumeSupport): string | undefined {
   if (whyNoDirectIo !== undefined) return `no direct I/O in pool ${pool}, because ${whyNoDirectIo}`;
   return whyNoIoUring && `no io_uring, because ${whyNoIoUring}`;
 }
 
-function ofDrives(source: InlineSource, script: string, support: IoSupport): IoArguments {
+/** Returns the arguments that set the options of each volume's drive in `script`. */
+function driveArguments(source: InlineSource, script: string, support: IoSupport): IoArguments {
   const result: IoArguments = { words: [], uses: [], fallbacks: [] };
   for (const [, id = '', file] of script.matchAll(DRIVE)) {
     const volume = support.volumes.find(({ name }) => file === `${name}.img`);
@@ -87,8 +93,11 @@ function ofDrives(source: InlineSource, script: string, support: IoSupport): IoA
   return result;
 }
 
-/** A runner from n3x has its I/O thread already. The disks of a microVM can only use one with KVM. */
-function ofIoThread(vm: StartedVm, source: InlineSource, script: string, { kvm }: IoSupport): IoArguments {
+/**
+ * Returns the arguments that add an I/O thread for a microVM's disks, which can use one only with KVM. A runner that
+ * n3x writes has its I/O thread already.
+ */
+function ioThreadArguments(vm: StartedVm, source: InlineSource, script: string, { kvm }: IoSupport): IoArguments {
   const isAdded = source.boot === undefined && kvm && hardwareOf(vm) !== FIRST_HARDWARE;
   return {
     words: isAdded ? ['-object', `iothread,id=${IO_THREAD}`, '-global', `virtio-blk-device.iothread=${IO_THREAD}`] : [],
@@ -97,8 +106,11 @@ function ofIoThread(vm: StartedVm, source: InlineSource, script: string, { kvm }
   };
 }
 
-/** Cards of the first revision offer a feature that vhost-net may lack, so their running guests could not move to it. */
-function ofCards(vm: StartedVm, source: InlineSource, script: string, support: IoSupport): IoArguments {
+/**
+ * Returns the arguments that set the bridge helper and vhost-net for the network cards. Cards of the first hardware
+ * revision get no vhost-net: they offer a feature that it may lack, so their running guests could not move to it.
+ */
+function networkCardArguments(vm: StartedVm, source: InlineSource, script: string, support: IoSupport): IoArguments {
   const { kvm, bridgeHelper = BRIDGE_HELPER, whyNoVhostNet } = support;
   const wantsVhost = kvm && hardwareOf(vm) !== FIRST_HARDWARE && (source.boot?.nic ?? 'virtio') === 'virtio';
   const result: IoArguments = { words: [], uses: [], fallbacks: [] };
@@ -117,8 +129,11 @@ function ofCards(vm: StartedVm, source: InlineSource, script: string, support: I
   return result;
 }
 
-/** What the guest does see. It follows from the VM and its runner alone, so the receiver of a live migration has the same. */
-function visibleWords(vm: StartedVm, source: InlineSource, script: string): string[] {
+/**
+ * Returns the arguments whose effect the guest can see: the VM generation id, or multi-queue networking. They depend
+ * only on the VM and its runner, so the receiver of a live migration gets the same.
+ */
+function guestVisibleArguments(vm: StartedVm, source: InlineSource, script: string): string[] {
   if (script.includes(`vmgenid,id=${GENERATION_DEVICE}`)) {
     // A clone and a restored backup have a new uid. A new disk must not count: a domain controller would discard data.
     const history = [vm.uid, ...(vm.restoredVolumes ?? []).toSorted()];
@@ -134,12 +149,12 @@ function visibleWords(vm: StartedVm, source: InlineSource, script: string): stri
 /** The arguments for a VM whose runner has this `script`. */
 export function ioArguments(vm: StartedVm, source: InlineSource, script: string, support: IoSupport): IoArguments {
   const parts = [
-    ofDrives(source, script, support),
-    ofIoThread(vm, source, script, support),
-    ofCards(vm, source, script, support),
+    driveArguments(source, script, support),
+    ioThreadArguments(vm, source, script, support),
+    networkCardArguments(vm, source, script, support),
   ];
   return {
-    words: [...parts.flatMap(({ words }) => words), ...visibleWords(vm, source, script)],
+    words: [...parts.flatMap(({ words }) => words), ...guestVisibleArguments(vm, source, script)],
     uses: [...new Set(parts.flatMap(({ uses }) => uses))],
     fallbacks: [...new Set(parts.flatMap(({ fallbacks }) => fallbacks))].slice(0, FALLBACKS_MAX),
   };

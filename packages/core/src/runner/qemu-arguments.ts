@@ -59,15 +59,18 @@ const SLOTS = {
 export const IO_THREAD = 'n3x-io';
 /** The id of the device by which a guest learns that its disks were restored or copied. Each start sets its value. */
 export const GENERATION_DEVICE = 'generation';
-/** Each queue takes a thread of the host, and more of them help only routers. */
+/**
+ * The default maximum of queues for a network card. Each queue takes a thread of the host, and more of them help only
+ * routers.
+ */
 const DEFAULT_QUEUES_MAX = 8;
 
-/** Options that the first hardware revision lacks. */
-function later({ hardware }: Machine, options: string): string {
+/** Returns `options`, or an empty string for the first hardware revision, which lacks them. */
+function unlessFirstHardware({ hardware }: Machine, options: string): string {
   return hardware === FIRST_HARDWARE ? '' : options;
 }
 
-/** The queues of each card on a tap. */
+/** The number of queues of each network card on a tap. */
 export function tapQueues({ boot, spec, hardware }: Machine): number {
   const hasSeveral = hardware !== FIRST_HARDWARE && boot.nic === 'virtio';
   return boot.netQueues ?? (hasSeveral ? Math.min(spec.vcpu, DEFAULT_QUEUES_MAX) : 1);
@@ -91,7 +94,10 @@ function bootIndex({ order }: Boot, device: Boot['order'][number], at: number): 
   return order.includes(device) ? `,bootindex=${order.indexOf(device) * 100 + at + 1}` : '';
 }
 
-/** One of the four places on the chipset's own controller. Disks get the first two, and CD-ROMs the others. */
+/**
+ * Returns the address of one of the four positions on the chipset's IDE controller. Disks get the first two, and
+ * CD-ROMs the others.
+ */
 function idePlace({ machineType }: Machine, place: number): string {
   return chipsetOf(machineType) === 'q35' ? `bus=ide.${place}` : `bus=ide.${Math.floor(place / 2)},unit=${place % 2}`;
 }
@@ -99,7 +105,7 @@ function idePlace({ machineType }: Machine, place: number): string {
 function diskDevice(machine: Machine, bus: Boot['diskBus'], place: number): string {
   switch (bus) {
     case 'virtio':
-      return `virtio-blk-pci,${address(SLOTS.disks + Math.floor(place / 8))}.${place % 8},multifunction=on${later(machine, `,iothread=${IO_THREAD}`)}`;
+      return `virtio-blk-pci,${address(SLOTS.disks + Math.floor(place / 8))}.${place % 8},multifunction=on${unlessFirstHardware(machine, `,iothread=${IO_THREAD}`)}`;
     case 'scsi':
       return `scsi-hd,bus=scsi.0,scsi-id=${place}`;
     case 'sata':
@@ -109,7 +115,10 @@ function diskDevice(machine: Machine, bus: Boot['diskBus'], place: number): stri
   }
 }
 
-/** Without the format, a guest could write a header that names a file of the host. */
+/**
+ * Returns the `-drive` value for a volume. It sets the format, because otherwise a guest could write an image header
+ * that names a file of the host.
+ */
 function driveOf(id: string, volume: string): string {
   return `id=${id},if=none,format=raw,discard=unmap,file=${volume}.img`;
 }
@@ -117,7 +126,10 @@ function driveOf(id: string, volume: string): string {
 /** A device for QEMU's `device_add`. */
 type Device = { readonly id: string } & Readonly<Record<string, string>>;
 
-/** The drive and the devices with which a running guest gets a volume. At its next start, the disk has its usual address. */
+/**
+ * Returns the drive and the devices that hot-plug a volume into a running guest. At the guest's next start, the disk
+ * gets its usual address.
+ */
 export function lateDisk(
   source: InlineSource,
   { uid, name }: { readonly uid: string; readonly name: string },
@@ -142,9 +154,12 @@ function* drives(machine: Machine): Generator<QemuOption> {
   for (const [at, { name, serial, bus = boot.diskBus }] of disksOf(source).entries()) {
     const place = used[bus]++;
     if (place === 0 && bus === 'scsi')
-      yield ['-device', `virtio-scsi-pci,id=scsi,${address(SLOTS.scsi)}${later(machine, `,iothread=${IO_THREAD}`)}`];
+      yield [
+        '-device',
+        `virtio-scsi-pci,id=scsi,${address(SLOTS.scsi)}${unlessFirstHardware(machine, `,iothread=${IO_THREAD}`)}`,
+      ];
     if (place === 0 && bus === 'sata') yield ['-device', `ahci,id=sata,${address(SLOTS.sata)}`];
-    yield ['-drive', `${driveOf(`disk${at}`, name)}${later(machine, ',cache.direct=on')}`];
+    yield ['-drive', `${driveOf(`disk${at}`, name)}${unlessFirstHardware(machine, ',cache.direct=on')}`];
     yield [
       '-device',
       `${diskDevice(machine, bus, place)},drive=disk${at},serial=${serial}${bootIndex(boot, 'disk', at)}`,
@@ -194,7 +209,7 @@ function virtioCardOptions(machine: Machine, position: number, queues: number): 
     mtu === undefined ? '' : `,host_mtu=${mtu}`,
     ...Object.entries(RARE_CARD_FEATURES).map(([feature, version]) => (isSince(version) ? `,${feature}=off` : '')),
   ];
-  return `${queues > 1 ? `,mq=on,vectors=${2 * queues + 2}` : ''}${later(machine, options.join(''))}`;
+  return `${queues > 1 ? `,mq=on,vectors=${2 * queues + 2}` : ''}${unlessFirstHardware(machine, options.join(''))}`;
 }
 
 function* network(machine: Machine, ports: readonly Port[]): Generator<QemuOption> {
@@ -221,7 +236,10 @@ export function vsockDevice({ allocation }: Machine): string {
   return `vhost-vsock-pci,${address(SLOTS.vsock)},guest-cid=${allocation.cid}`;
 }
 
-/** What later hardware revisions add beside the options of disks and cards. */
+/**
+ * Yields the devices and options that hardware revisions after the first add, apart from the options of disks and
+ * network cards.
+ */
 function* laterDevices({ hardware, boot, machineType }: Machine): Generator<QemuOption> {
   if (hardware === FIRST_HARDWARE) return;
   yield ['-object', `iothread,id=${IO_THREAD}`];
@@ -235,7 +253,7 @@ function* laterDevices({ hardware, boot, machineType }: Machine): Generator<Qemu
   if (chipsetOf(machineType) === 'q35') yield ['-global', 'ICH9-LPC.noreboot=off'];
   // After a reset within QEMU, nobody would learn that the guest had hung.
   yield ['-action', 'watchdog=pause'];
-  // Windows must go on after a blue screen, to write its memory dump.
+  // Windows must keep running after a blue screen, to write its memory dump.
   if (hardware < PANIC_HARDWARE || boot.os === 'windows') return;
   yield ['-device', `pvpanic,${PANIC_EVENTS}`];
   yield ['-action', 'panic=pause'];
@@ -272,7 +290,8 @@ export function qemuOptions(machine: Machine, ports: readonly Port[]): QemuOptio
     ['-chardev', 'socket,id=agent,path=agent.sock,server=on,wait=off'],
     ['-device', 'virtserialport,chardev=agent,name=org.qemu.guest_agent.0'],
     ['-device', `virtio-rng-pci,${address(SLOTS.rng)}`],
-    // The root bus of q35 takes no device while the guest runs. With `shpc`, a firmware leaves room behind the bridge.
+    // The root bus of q35 does not support hot-plug. With `shpc`, the firmware reserves resources for devices behind
+    // the bridge.
     ['-device', `pci-bridge,id=late,chassis_nr=30,shpc=on,${address(SLOTS.late)}`],
     ...laterDevices(machine),
     ...firmware(boot),

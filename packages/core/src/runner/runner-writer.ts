@@ -1,6 +1,7 @@
 /**
- * The runner of an image-based VM, in microvm.nix's layout (its doc/src/conventions.md). It is the same on
- * every host, and has no secret. The host's own programs come from a file that n3xd writes before each start.
+ * Writes the runner of an image-based VM, in microvm.nix's layout (its doc/src/conventions.md). The runner is the same
+ * on every host, and has no secret. The paths of the host's programs come from a file that n3xd writes before each
+ * start.
  */
 import { assert } from '../base/assert.ts';
 import { devicesComment } from '../guest/devices.ts';
@@ -43,7 +44,10 @@ export function programsText(programs: HostPrograms): string {
     .join('');
 }
 
-/** The first block comes last, so that a start after a power cut finds all of the variables or none. */
+/**
+ * Shell code that fills a blank EFI volume with the initial UEFI variables. It writes the first block last, so that a
+ * start after a power cut finds all of the variables or none.
+ */
 const FIRST_VARIABLES = `first=$(od -An -v -tx1 -N64 ${EFI_VOLUME.name}.img)
 case $first in *[1-9a-f]*) ;; *)
   dd if="$variables" of=${EFI_VOLUME.name}.img bs=4096 skip=1 seek=1 conv=notrunc,fsync status=none
@@ -52,10 +56,11 @@ esac
 `;
 
 /**
- * Flash and swtpm do not wait for room in a full pool. So their volume gets its own blocks, instead of holes or shared ones.
- * A mirror needs none, and the receiver of a live migration must not write to it.
+ * Returns a shell line that rewrites an EFI or TPM volume in place, so that it has its own blocks instead of holes or
+ * shared ones. Flash and swtpm do not wait for free space in a full pool. After the first hardware revision, mirrors
+ * are skipped: they do not need this, and the receiver of a live migration must not write to them.
  */
-function allocate(
+function allocateBlocks(
   { hardware }: Machine,
   { name, sizeMib }: { readonly name: string; readonly sizeMib: number },
 ): string {
@@ -65,8 +70,9 @@ function allocate(
 }
 
 /**
- * swtpm stays in the VM's process group, so the fencing watchdog covers it. It ends with QEMU, even if that never
- * connects. Newer versions follow no link.
+ * Shell code that starts swtpm and waits for its socket. swtpm stays in the VM's process group, so the fencing watchdog
+ * covers it. It ends with QEMU, even if QEMU never connects. The state's path is resolved first, because newer versions
+ * of swtpm follow no symbolic link.
  */
 const START_TPM = `rm -f ${TPM_SOCKET}
 state=$(readlink -e ${TPM_VOLUME.name}.img)
@@ -80,7 +86,9 @@ until socat -u /dev/null UNIX-CONNECT:${TPM_SOCKET} 2>/dev/null; do
 done
 `;
 
-/** Windows keeps its time by other clocks, so late ticks of this timer only cost work. */
+/**
+ * Makes KVM discard lost ticks of the PIT timer. Windows keeps its time by other clocks, so late ticks only cost work.
+ */
 const DROP_LOST_TICKS = '[ "$accelerator" != kvm ] || set -- "$@" -global kvm-pit.lost_tick_policy=discard\n';
 
 /** Presses the power button. A guest that reboots does so inside QEMU, and uses up no restart. */
@@ -113,7 +121,7 @@ export function writeRunner(machine: Machine): Record<string, string> {
     boot.os === 'windows' && machine.hardware !== FIRST_HARDWARE ? DROP_LOST_TICKS : '',
     ...media,
     usedDevices(machine.spec).length === 0 ? '' : devicesComment(machine.spec),
-    ...machineVolumes(boot).map((volume) => allocate(machine, volume)),
+    ...machineVolumes(boot).map((volume) => allocateBlocks(machine, volume)),
     boot.firmware === 'bios' ? '' : FIRST_VARIABLES,
     boot.tpm ? START_TPM : '',
     openMacvtaps(ports),

@@ -1,6 +1,7 @@
 /**
- * The script that keeps the ssh keys of a guest in step with its spec. The seed runs it at every boot, and the guest agent
- * after a change. It records on the guest's disk which keys it gave, so it can tell them from the user's, in a copy too.
+ * Builds the script that keeps the ssh keys of a guest in step with its spec. The seed (the guest's cloud-init data)
+ * runs it at every boot, and the guest agent runs it after a change. It records on the guest's disk which keys n3x
+ * added, so it can tell them from the user's keys, even in a copy of the disk.
  */
 import { type Keyed, setsKeysAtBoot, type WantedKeys, wantedKeys } from '../model/vm/guest-keys.ts';
 
@@ -43,7 +44,10 @@ END {
   }
 }`;
 
-/** Replaces the file whole or not at all. It runs as the account, whose links must not lead root to other files. */
+/**
+ * Replaces an authorized_keys file atomically. It runs as the file's account, so that the account's symbolic links
+ * cannot lead root to other files.
+ */
 const REWRITE = `set -e
 umask 077
 mkdir -p "$(dirname "$file")"
@@ -80,10 +84,16 @@ done </etc/passwd
 [ -z "$failed" ] || fail "cannot write $failed"
 [ "$given" = "$wanted" ] || record ${DIRECTORY}/ssh-keys "$wanted" || fail 'cannot write to ${DIRECTORY}'`;
 
-/** This comes before the files change, because cloud-init may write a removed key and finish meanwhile. */
+/**
+ * Notes whether cloud-init's init stage is still running. This must run before the files change, because cloud-init may
+ * write a removed key and finish meanwhile.
+ */
 const NOTE_STAGE = `early=$(sed -n '/"init":/,/"finished":/p' /run/cloud-init/status.json 2>/dev/null | grep '"finished": null')`;
 
-/** The agent confirms the keys only if sshd finds keys in just these files, and cloud-init is past the stage that writes them. */
+/**
+ * Fails the script unless sshd reads keys only from these files, and cloud-init is past the stage that writes them. The
+ * guest agent confirms the keys only if this passes.
+ */
 const CONFIRM = String.raw`! grep -ihs '^[[:space:]]*AuthorizedKeysFile' /etc/ssh/sshd_config /etc/ssh/sshd_config.d/*.conf |
   grep -qviE 'File[[:space:]=]+(%h/)?\.ssh/authorized_keys([[:space:]]+(%h/)?\.ssh/authorized_keys2)?[[:space:]]*$' ||
   fail 'sshd has another AuthorizedKeysFile'
@@ -93,7 +103,10 @@ while [ -n "$removed" ] && IFS=: read -r _ _ _ _ _ home _; do
 done </etc/passwd
 [ -z "$early" ] || exit ${KEYS_TOO_EARLY}`;
 
-/** Only ASCII, so that the comment of a key cannot make cloud-init refuse the seed. */
+/**
+ * Quotes text for the shell. Replaces all but ASCII, so that the comment of a key cannot make cloud-init refuse the
+ * seed.
+ */
 function quoted(text: string): string {
   return `'${text.replace(/[^\n -~]/g, '?').replaceAll("'", "'\\''")}'`;
 }
@@ -104,7 +117,10 @@ function script({ keys, removed }: WantedKeys, steps: readonly string[]): string
   return ['(', PRELUDE, ...assignments, ...steps, ') </dev/null'].join('\n');
 }
 
-/** The seed's boot hook, if any. A guest that reboots inside QEMU has its old seed, which must not undo the agent's work. */
+/**
+ * Returns the seed's boot hook that sets the keys, if the VM has one. The hook does nothing if the guest agent has set
+ * newer keys, because a guest that reboots inside QEMU still has its old seed.
+ */
 export function keysHook(vm: Keyed & { readonly uid?: string }): string[] {
   if (!setsKeysAtBoot(vm.spec)) return [];
   const wanted = wantedKeys(vm);
@@ -115,7 +131,7 @@ export function keysHook(vm: Keyed & { readonly uid?: string }): string[] {
 
 /** The input for a shell that the agent starts. Exit code 0 confirms the keys. Otherwise its last error says why. */
 export function keysScript(uid: string, wanted: WantedKeys): string {
-  // It comes first, so that the old seed does not undo a change that has reached only some accounts.
+  // The generation is recorded first, so that the old seed does not undo a change that has reached only some accounts.
   const stamp = `record ${DIRECTORY}/ssh-keys-generation ${quoted(`${uid} ${wanted.generation}`)} || failed=${DIRECTORY}`;
   return `${script(wanted, [stamp, NOTE_STAGE, SET_KEYS, CONFIRM])}\n`;
 }

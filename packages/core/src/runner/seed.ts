@@ -1,6 +1,7 @@
 /**
- * The files for cloud-init's data source NoCloud. n3x's settings are vendor-data, so the user-data stays the user's and
- * overrides them. They are written as JSON, which is YAML too and keeps every value a text.
+ * Builds the seed of an image-based VM: the files for cloud-init's NoCloud data source. n3x's settings are vendor-data,
+ * so the user-data stays the user's and overrides them. They are written as JSON, which is valid YAML and keeps every
+ * string value a string.
  */
 import { guestNetworks } from '../guest/network.ts';
 import { SECRETS_MARK } from '../guest/secrets.ts';
@@ -24,7 +25,10 @@ const SETTINGS = {
 };
 
 const FIND_DISK = `disk() { lsblk -dnpo NAME,SERIAL | while read -r path serial; do [ "$serial" != "$1" ] || echo "$path"; done; }`;
-/** Data for a volume must not end up on the root disk. */
+/**
+ * A shell function that covers the mount point of a failed mount with a read-only tmpfs, so that data for a volume does
+ * not end up on the root disk.
+ */
 const BLOCK = `block() { mount -t tmpfs -o ro n3x-failed "$1"; echo "n3x: cannot mount the volume for $1" >/dev/console; }`;
 
 /** A script that runs early in every boot, so that it also finds a volume that was added later. */
@@ -62,10 +66,14 @@ function bootHook({ source, spec, allocation, instanceId, isClone }: Seeded): st
   return ['#!/bin/sh', FIND_DISK, BLOCK, FORGET_NAMES, ...lines, ''].join('\n');
 }
 
-/** In version 2 of cloud-init's format. An interface without an address from n3x uses DHCP. */
+/**
+ * Returns the network configuration, in version 2 of cloud-init's format. An interface without an address from n3x uses
+ * DHCP.
+ */
 function networkConfig({ source, allocation, isClone, isRestored }: Seeded): object {
-  // By default netplan asks with the machine id. A restored VM has its original's id, and so has a clone at its first boot.
-  // Other guests would lose their lease by a change.
+  // By default netplan uses the machine id as its DHCP client id. A restored VM has its original's machine id, and so
+  // has a clone at its first boot, so these use their MAC. Other guests keep the default, because a change would lose
+  // their lease.
   const dhcp = { dhcp4: true, ...((isClone || isRestored) && { 'dhcp-identifier': 'mac' }) };
   const networks = guestNetworks(source, allocation);
   const ethernets = allocation.macs.map((macaddress, position) => {

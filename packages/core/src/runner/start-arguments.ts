@@ -2,7 +2,10 @@
 
 import type { BootState } from '../model/move/live.ts';
 
-/** A second control socket in the VM's state directory. A live migration keeps it, and the first one serves only one client. */
+/**
+ * A second control socket in the VM's state directory. A live migration occupies it, because the first socket serves
+ * only one client.
+ */
 export const MOVE_SOCKET = 'move.sock';
 
 /**
@@ -13,12 +16,15 @@ export function emulatedMemoryKib(memoryMib: number): number {
   return memoryMib * 1024 + 8;
 }
 
-/** The words for a process that can migrate live. No word has a space or a special character of the shell. */
+/**
+ * Returns the QEMU arguments for a process that can migrate live. None has a space or a special character of the shell.
+ */
 export function startArguments({ memoryKib }: BootState, isReceiver: boolean): string[] {
   return [
     ...['-qmp', `unix:${MOVE_SOCKET},server=on,wait=off`],
     ...(memoryKib === undefined ? [] : ['-m', `${memoryKib}K`]),
-    // Without -S, a receiver executes as soon as it has the guest, even if its source has missed that and goes on too.
+    // Without -S, a receiver runs the guest as soon as it has arrived, even if the sender has missed that and resumes
+    // it too.
     ...(isReceiver ? ['-S', '-incoming', 'defer'] : []),
   ];
 }

@@ -1,7 +1,7 @@
 /**
- * Ranks the hosts for each kind of VM. VMs of one kind have the same requirements. Hosts are ranked once per pass and
- * the ranking is kept up to date while VMs are placed. So a pass checks every host once per kind, and only a few hosts
- * per VM.
+ * Ranks the hosts for each kind of VM. VMs of one kind have the same requirements. Hosts are ranked once per pass (one
+ * run of the scheduler), and the ranking is kept up to date while VMs are placed. So a pass checks every host once per
+ * kind, and only a few hosts per VM.
  */
 import { assert } from '../base/assert.ts';
 import { type Misfit, misfits, misfitsOf, type Needs, needsOf } from '../machine/placement/fit.ts';
@@ -38,7 +38,10 @@ export interface Candidates {
 /** Maximum number of hosts that are checked to find the runners-up. */
 const NEXT_LOOKS = 8;
 
-/** VMs of the same kind fit on the same hosts, except for ports and for rules of VMs already there. */
+/**
+ * Returns the key of a VM's kind. VMs of the same kind fit on the same hosts, except for ports and for rules of VMs
+ * already there.
+ */
 export function kindOf(vm: Vm, strategy: Strategy): string {
   const { placement, labels, source } = vm.spec;
   const { vcpu, memoryMib } = vmResources(vm);
@@ -63,15 +66,16 @@ export function kindOf(vm: Vm, strategy: Strategy): string {
   const fenced = isFenced(vm.spec) ? '' : 'unfenced ';
   // The score of a VM with standby hosts has one more part.
   const standby = prefersReady(vm) ? 'standby ' : '';
-  return `${whose}${strategy} ${standby}${fenced}${vcpu} ${memoryMib} ${has} ${ports} ${networks}${machine}${vm.spec.cpu ?? ''}${dataOf(vm)}${JSON.stringify(placement)}`;
+  return `${whose}${strategy} ${standby}${fenced}${vcpu} ${memoryMib} ${has} ${ports} ${networks}${machine}${vm.spec.cpu ?? ''}${dataKey(vm)}${JSON.stringify(placement)}`;
 }
 
 /**
- * What the data of a VM demands of a host. Volumes that do not exist yet only need room. Existing data ties this one VM
- * to a host and is named in the reasons shown to the user, so the VM forms its own kind.
+ * Returns the part of a kind's key that describes the VM's devices and data. Volumes that do not exist yet only need
+ * free space. Existing data ties the VM to a host and is named in the reasons shown to the user, so such a VM forms its
+ * own kind.
  */
-function dataOf(vm: Vm): string {
-  // A former claim keeps all VMs from a device but one.
+function dataKey(vm: Vm): string {
+  // A former claim reserves a device for a single VM, so a VM with devices forms its own kind.
   if (usedDevices(vm.spec).length > 0) return `devices of ${vm.name} `;
   const volumes = vmVolumes(vm);
   if (vm.home !== undefined || volumes.some(({ created }) => created)) return `data of ${vm.name} `;
@@ -83,7 +87,7 @@ function dataOf(vm: Vm): string {
  * Whether the rule excludes the host for all VMs of this kind for the rest of the pass. No VM leaves a host during a
  * pass.
  */
-function isForAll(vm: Vm, misfit: Misfit): boolean {
+function excludesKind(vm: Vm, misfit: Misfit): boolean {
   switch (misfit.rule) {
     case 'near':
     case 'hostPort':
@@ -103,8 +107,8 @@ interface Weighed {
   readonly points: number;
 }
 
-/** The best few, in order. */
-function behind(weighed: Weighed[]): Weighed[] {
+/** Returns the {@link NEXT_BEST} hosts with the most points, best first. */
+function bestFew(weighed: Weighed[]): Weighed[] {
   return weighed.sort((a, b) => b.points - a.points || a.host.id - b.host.id).slice(0, NEXT_BEST);
 }
 
@@ -150,7 +154,7 @@ class ByPoints implements Candidates {
   offer(position: number, host: Host, load: Occupancy): void {
     const { vm } = this.#needs;
     const against = misfitsOf(this.#needs, host, this.#loads, load);
-    if (against.length > 0 && against.some((misfit) => isForAll(vm, misfit))) {
+    if (against.length > 0 && against.some((misfit) => excludesKind(vm, misfit))) {
       this.#excluded.add(against);
       return;
     }
@@ -189,7 +193,7 @@ class ByPoints implements Candidates {
         break;
       }
       heap.pop();
-      if (against.some((misfit) => isForAll(vm, misfit))) this.#excluded.add(against);
+      if (against.some((misfit) => excludesKind(vm, misfit))) this.#excluded.add(against);
       else aside.push({ heap, position });
     }
     for (const { heap, position } of aside) heap.push(position);
@@ -216,7 +220,7 @@ class ByPoints implements Candidates {
         found.push({ host: this.#host(position), points: (this.#ranks.points[position] ?? 0) + more });
       }
     }
-    return behind(found).map(({ host }) => host);
+    return bestFew(found).map(({ host }) => host);
   }
 
   /** Updates the points of hosts that have received VMs since. */
@@ -263,7 +267,7 @@ class ByTurn implements Candidates {
     const needs = needsOf(vm);
     for (const host of hosts) {
       const against = misfitsOf(needs, host, loads, loads.of(host.id));
-      if (against.some((misfit) => isForAll(vm, misfit))) this.#excluded.add(against);
+      if (against.some((misfit) => excludesKind(vm, misfit))) this.#excluded.add(against);
       else this.#ranks[kvmRank(vm, host)].push(host);
     }
   }
@@ -289,6 +293,10 @@ class ByTurn implements Candidates {
     return this.#turn(vm, this.#ranks[0]) ?? this.#turn(vm, this.#ranks[1]) ?? this.#turn(vm, this.#ranks[2]);
   }
 
+  /**
+   * Returns the first fitting host after the one that had the last turn, wrapping around. Removes hosts that are
+   * excluded for the whole kind from `hosts`.
+   */
   #turn(vm: Vm, hosts: Host[]): Host | undefined {
     const after = this.#loads.lastTurn;
     let low = 0;
@@ -305,7 +313,7 @@ class ByTurn implements Candidates {
       if (host === undefined) return undefined;
       const against = misfits(vm, host, this.#loads);
       if (against.length === 0) return host;
-      if (against.some((misfit) => isForAll(vm, misfit))) {
+      if (against.some((misfit) => excludesKind(vm, misfit))) {
         hosts.splice(at, 1);
         this.#excluded.add(against);
       } else at += 1;
@@ -314,7 +322,7 @@ class ByTurn implements Candidates {
   }
 }
 
-/** The result for a host without any VM that this VM has an affinity to. */
+/** The misfits of a host that has none of the VMs that a VM must be near. */
 const ALONE: readonly Misfit[] = [{ rule: 'near', label: '' }];
 
 /** Checks every host each time. Used for VMs with an affinity, since any placement may open up a host for them. */
@@ -365,7 +373,7 @@ class ByLooking implements Candidates {
     const needs = needsOf(vm);
     const points = (host: Host) =>
       hostPoints(this.#strategy, needs, host, this.#loads.of(host.id)) + zonePoints(vm, hostZone(host), this.#loads);
-    return behind(others.map((host) => ({ host, points: points(host) }))).map(({ host }) => host);
+    return bestFew(others.map((host) => ({ host, points: points(host) }))).map(({ host }) => host);
   }
 }
 

@@ -1,6 +1,6 @@
 /** Finds the VMs that must move together with a VM because of its affinity. */
 
-import { staysPut } from '../machine/move/moving.ts';
+import { whyMustStay } from '../machine/move/moving.ts';
 import { loadsBeside } from '../machine/move/together.ts';
 import { misfits } from '../machine/placement/fit.ts';
 import { describeMisfit } from '../machine/placement/fit-text.ts';
@@ -11,9 +11,12 @@ import { type MoveCause, TOGETHER_MAX } from '../model/move/move.ts';
 import { hasPair } from '../model/placement/placement.ts';
 import type { Vm } from '../model/vm/vm.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
-import { wayOut } from './feasible.ts';
+import { remediesText } from './feasible.ts';
 
-/** VMs of one host that can only leave it together. The VM in question comes first. */
+/**
+ * A company is a group of VMs on one host that affinities tie together, so that they can only move together. The VM in
+ * question comes first.
+ */
 export interface Company {
   readonly vms: readonly Vm[];
   /** The affinity labels that tie them together: `app=db`. */
@@ -29,7 +32,7 @@ export interface NoCompany {
 function whyNotAlong(state: ClusterState, vm: Vm, cause: MoveCause): string | undefined {
   if (vm.deleting) return 'is being deleted';
   if (vm.moving !== undefined) return 'is already moving elsewhere';
-  return staysPut(state, vm, cause)?.message;
+  return whyMustStay(state, vm, cause)?.message;
 }
 
 /**
@@ -94,6 +97,6 @@ export function hostsTogether(
     return first === undefined ? host.name : `${host.name} ${describeMisfit(first.misfit)} (for ${first.vm.name})`;
   });
   const shown = reasons.length > 4 ? [...reasons.slice(0, 4), `and ${reasons.length - 4} more hosts`] : reasons;
-  const advice = wayOut({ host: closest.host, misfits: closest.found.map(({ misfit }) => misfit) });
+  const advice = remediesText({ host: closest.host, misfits: closest.found.map(({ misfit }) => misfit) });
   return { message: `${head}, but they fit on no other host: ${shown.join('; ')}. To make them fit: ${advice}` };
 }

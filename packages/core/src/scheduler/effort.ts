@@ -9,7 +9,7 @@ export function searchesPerPass(state: ClusterState): number {
   return Math.ceil(PAIRS_PER_PASS / Math.max(1, state.hostCount));
 }
 
-/** What is left of {@link searchesPerPass}. */
+/** How many of the {@link searchesPerPass} searches the pass has left. */
 export interface Effort {
   searches: number;
 }

@@ -64,6 +64,7 @@ function fitting(state: ClusterState, vm: Vm, { parts, ranked }: Weighing): Host
   return found;
 }
 
+/** The recorded hosts that the VM did not fit on, with the rules that excluded them. */
 function ruledOut(state: ClusterState, vm: Vm, { against }: Weighing): HostOpinion[] {
   return (against ?? []).map(({ hostId, rules }) => ({
     host: nameOf(state, hostId),

@@ -54,6 +54,7 @@ function shownPart({ part, points }: ScorePart): ScorePart {
   return { part, points: shownPoints(points) };
 }
 
+/** Returns the rules that exclude one host for the VM, or the host's score if the VM fits. */
 function opinion(vm: Vm, host: Host, strategy: Strategy, loads: Loads, withKvm: boolean): HostOpinion {
   const against = misfits(vm, host, loads);
   const parts = against.length > 0 ? [] : scoreParts(strategy, vm, host, loads, withKvm);
@@ -86,17 +87,17 @@ export function explainPlacement(state: ClusterState, asked: Vm): PlacementExpla
   const best = byHand ? undefined : bestOf(vm, strategy, fitting, loads, state.cluster?.lastTurnHostId ?? 0);
   const current = vm.assignment === null ? undefined : state.host(vm.assignment.hostId);
   const mayDisplace = vm.assignment === null && best === undefined && !byHand;
-  const room = mayDisplace ? planPreemption(state, vm, hosts, loads, new Set()) : undefined;
-  const displaces = room?.victims.map(({ name }) => name) ?? [];
-  const choice = best ?? room?.host;
+  const preemption = mayDisplace ? planPreemption(state, vm, hosts, loads, new Set()) : undefined;
+  const displaces = preemption?.victims.map(({ name }) => name) ?? [];
+  const choice = best ?? preemption?.host;
   const facts = { name: vm.name, strategy, priority: vmPriority(vm) };
   const named = { host: current?.name ?? null, choice: choice?.name ?? null, displaces };
   return { ...facts, ...named, summary: summary(), hosts: opinions };
 
   function summary(): string {
     if (current !== undefined) {
-      const room = displacedBy(vm);
-      if (room !== undefined) return `is on ${current.name}, but is being preempted for ${room}`;
+      const preemptor = displacedBy(vm);
+      if (preemptor !== undefined) return `is on ${current.name}, but is being preempted for ${preemptor}`;
       const target = state.host(moveTargetId(vm));
       if (target !== undefined) return `is on ${current.name} and is moving to ${target.name}`;
       if (current.inOutage) return `is on ${current.name}, which is lost and has the cluster's outage-wait to return`;

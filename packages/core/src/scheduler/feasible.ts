@@ -60,8 +60,11 @@ function needs(vm: Vm, rules: ReadonlySet<string>): string {
   return parts.length === 0 ? '' : `needs ${parts.join(' and ')}`;
 }
 
-/** How much work the remedies are. Rules that only other hardware would satisfy count for a lot. */
-function effort(against: readonly Misfit[]): number {
+/**
+ * Estimates how much work the remedies for these misfits are. Rules that only other hardware would satisfy weigh much
+ * more.
+ */
+function remedyEffort(against: readonly Misfit[]): number {
   let sum = 0;
   for (const misfit of against) {
     const isTooSmall = (misfit.rule === 'vcpu' || misfit.rule === 'memory') && misfit.needed > misfit.capacity;
@@ -74,13 +77,15 @@ function effort(against: readonly Misfit[]): number {
   return sum;
 }
 
-/** What would make a VM fit on the host where least is missing. */
-export function wayOut({ host, misfits: against }: HostMisfits): string {
+/** Returns the remedies that would make a VM fit on a host, as one message of limited length. */
+export function remediesText({ host, misfits: against }: HostMisfits): string {
   const text = against.map((misfit) => remedy(misfit, host.name)).join(' and ');
   return text.length > REMEDY_MAX ? `${text.slice(0, REMEDY_MAX - 3)}...` : text;
 }
 
-/** A VM without a host can go elsewhere with its volumes, as long as their host answers. */
+/**
+ * Suggests migrating an unassigned VM with its volumes, if their host is reachable. Otherwise returns an empty string.
+ */
 function migrationText(vm: Vm, hosts: readonly Host[]): string {
   const isThere = vmVolumes(vm).some(({ place }) =>
     hosts.some(({ id, reachable }) => reachable && id === place?.hostId),
@@ -114,7 +119,7 @@ export function explainUnplaceable(vm: Vm, hosts: Iterable<Host>, loads: Loads):
       ? unplaceable(reason, 'the cluster has no host', 'join one')
       : unplaceable(reason, `the cluster has no host ${pinnedTo}`, 'join a host with that name');
   }
-  for (const verdict of verdicts) if (effort(verdict.misfits) < effort(closest.misfits)) closest = verdict;
+  for (const verdict of verdicts) if (remedyEffort(verdict.misfits) < remedyEffort(closest.misfits)) closest = verdict;
   const hasData = rules.has('data');
   const without =
     vm.replication === undefined
@@ -124,14 +129,14 @@ export function explainUnplaceable(vm: Vm, hosts: Iterable<Host>, loads: Loads):
   const staysWithData = vm.assignment !== null && vmVolumes(vm).some(({ mirror }) => mirror !== undefined);
   const anew =
     hasData && !staysWithData ? `${migrationText(vm, all)}. To ${without} ${vm.name}${restoreAdvice(vm)}` : '';
-  const remedy = `${wayOut(closest)}${anew}`;
-  const room = MESSAGE_MAX - BETWEEN.length - remedy.length - `; and ${verdicts.length} more hosts`.length;
+  const remedy = `${remediesText(closest)}${anew}`;
+  const lengthLeft = MESSAGE_MAX - BETWEEN.length - remedy.length - `; and ${verdicts.length} more hosts`.length;
   let message = needs(vm, rules);
   let named = 0;
   for (const { host, misfits: against } of verdicts) {
     const part = `${host.name} ${against.map(explainMisfit).join(' and ')}`;
     const next = message === '' ? part : `${message}; ${part}`;
-    if (next.length > room) break;
+    if (next.length > lengthLeft) break;
     message = next;
     named += 1;
   }

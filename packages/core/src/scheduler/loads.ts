@@ -71,7 +71,7 @@ export class PassLoads implements Loads {
     if (takesTurn) this.#lastTurn = hostId;
   }
 
-  /** Reserves room on a host for `vm`, which is not there yet. */
+  /** Reserves capacity on a host for `vm`, which is not there yet. */
   reserve(vm: Vm, hostId: number): void {
     const host = this.#state.host(hostId);
     if (host === undefined) return;

@@ -19,8 +19,8 @@ export interface Preemption {
   readonly victims: readonly Vm[];
 }
 
-/** Up to this many VMs, all pairs are tried. Above it, a good pair is found only by luck. */
-const PAIRS_OF = 48;
+/** Up to this many candidate VMs, all pairs are tried. Above it, a good pair is found only by luck. */
+const ALL_PAIRS_UP_TO = 48;
 
 /** Sorts by harm: stopped VMs first, then the least important, then the youngest. */
 function byHarm(a: Vm, b: Vm): number {
@@ -41,18 +41,18 @@ function isLessHarm(a: readonly Vm[], b: readonly Vm[]): boolean {
 }
 
 /**
- * A small set of VMs from `movable` whose removal makes enough room (`leaves`); the smallest one if it can be found
- * with little effort. `movable` is sorted by harm. `may` says whether a set of VMs may be preempted together. If it
- * may, so may every subset.
+ * Returns a small set of VMs from `movable` whose removal frees enough capacity; the smallest set if it can be found
+ * with little effort. `movable` is sorted by harm. The first callback says whether a set of VMs may be preempted
+ * together. If it may, so may every subset. The second says whether removing the set frees enough.
  */
-function fewest(
+function fewestVictims(
   movable: readonly Vm[],
-  may: (victims: readonly Vm[]) => boolean,
-  leaves: (without: readonly Vm[]) => boolean,
+  mayPreempt: (victims: readonly Vm[]) => boolean,
+  freesEnough: (without: readonly Vm[]) => boolean,
 ): readonly Vm[] | undefined {
-  const fits = (victims: readonly Vm[]) => may(victims) && leaves(victims);
+  const fits = (victims: readonly Vm[]) => mayPreempt(victims) && freesEnough(victims);
   for (const one of movable) if (fits([one])) return [one];
-  if (movable.length <= PAIRS_OF) {
+  if (movable.length <= ALL_PAIRS_UP_TO) {
     for (let second = 1; second < movable.length; second++) {
       for (let first = 0; first < second; first++) {
         const pair = [movable[first], movable[second]].filter((vm) => vm !== undefined);
@@ -64,9 +64,9 @@ function fewest(
   for (const vm of movable) {
     if (chosen.length >= PREEMPT_MAX) break;
     const more = [...chosen, vm];
-    if (!may(more)) continue;
+    if (!mayPreempt(more)) continue;
     chosen = more;
-    if (leaves(chosen)) break;
+    if (freesEnough(chosen)) break;
   }
   if (!fits(chosen)) return undefined;
   // Spare the VMs that turn out not to be needed, starting with the most important.
@@ -91,22 +91,24 @@ export function planPreemption(
   const priority = vmPriority(vm);
   if (state.indexes.lowestPriority() >= priority) return undefined;
   let best: Preemption | undefined;
-  const going = [...spared].map((name) => state.vm(name)).filter((other) => other !== undefined);
-  const may = (victims: readonly Vm[]) => protectingGuarantee(state, vm, victims, going) === undefined;
+  const alreadyPreempted = [...spared].map((name) => state.vm(name)).filter((other) => other !== undefined);
+  const mayPreempt = (victims: readonly Vm[]) =>
+    protectingGuarantee(state, vm, victims, alreadyPreempted) === undefined;
   for (const host of hosts) {
     if (misfits(vm, host, loads).some(isLasting)) continue;
     const movable: Vm[] = [];
     for (const other of state.vmsOnHost(host.id)) {
       if (awaitsTakeOver(other)) continue;
-      const goes = other.deleting || other.moving !== undefined || spared.has(other.name);
-      if (!goes && vmPriority(other) < priority && isDisposable(other) && may([other])) movable.push(other);
+      const isDeparting = other.deleting || other.moving !== undefined || spared.has(other.name);
+      if (!isDeparting && vmPriority(other) < priority && isDisposable(other) && mayPreempt([other]))
+        movable.push(other);
     }
     if (movable.length === 0) continue;
     const zone = hostZone(host);
-    const leaves = (without: readonly Vm[]) =>
+    const freesEnough = (without: readonly Vm[]) =>
       misfits(vm, host, withoutVms(loads, host.id, zone, without)).length === 0;
-    if (!leaves(movable)) continue;
-    const victims = fewest(movable.sort(byHarm), may, leaves);
+    if (!freesEnough(movable)) continue;
+    const victims = fewestVictims(movable.sort(byHarm), mayPreempt, freesEnough);
     if (victims !== undefined && (best === undefined || isLessHarm(victims, best.victims))) best = { host, victims };
   }
   return best;

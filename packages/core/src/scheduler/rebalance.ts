@@ -3,7 +3,7 @@
  * plain data made from one state. All its moves fit at the same time, even before any VM has left its host.
  */
 
-import { staysPut } from '../machine/move/moving.ts';
+import { whyMustStay } from '../machine/move/moving.ts';
 import { failingHosts } from '../machine/move/starts.ts';
 import { misfits, needsOf } from '../machine/placement/fit.ts';
 import { findProject } from '../machine/project/find.ts';
@@ -42,7 +42,7 @@ export interface RebalancePlan {
   readonly considered: number;
 }
 
-/** Points that a move must gain, as people see them. Less is not worth a restart. */
+/** The minimum gain of a move, in the points that users see. Less is not worth a restart. */
 export const GAIN_MIN = 10;
 
 /** Maximum number of pairs of VM and host that are scored for one plan. */
@@ -107,7 +107,7 @@ class Later implements Loads {
 }
 
 /** The used share of the host's scarcer resource. */
-function taken(state: ClusterState, host: Host): number {
+function usedShare(state: ClusterState, host: Host): number {
   const capacity = hostCapacity(host);
   const load = state.load(host.id);
   const share = (part: number, whole: number) => (whole <= 0 ? 1 : part / whole);
@@ -118,14 +118,18 @@ function taken(state: ClusterState, host: Host): number {
 export function mayMove(state: ClusterState, vm: Vm): boolean {
   if (vm.deleting || vm.moving !== undefined || vm.power === 'stopped' || vm.assignment === null) return false;
   const { placement } = vm.spec;
-  if (placement.host !== undefined || !isDisposable(vm) || staysPut(state, vm, 'rebalance') !== undefined) return false;
+  if (placement.host !== undefined || !isDisposable(vm) || whyMustStay(state, vm, 'rebalance') !== undefined)
+    return false;
   // A VM that was just placed is still being built or started.
   if (vm.status.phase !== 'running') return false;
   const strategy = strategyOf(state.cluster, findProject(state, projectOf(vm.name)), placement);
   return strategy === 'most-available' || strategy === 'least-available';
 }
 
-/** The best move of one VM; undefined when none gains enough. */
+/**
+ * Returns the best move of one VM; undefined when none gains enough. The VM must fit into `held`, the usage with
+ * planned moves counted on both hosts. Scores use `later`, the usage after those moves.
+ */
 function bestMove(state: ClusterState, vm: Vm, from: Host, hosts: readonly Host[], held: Loads, later: Loads) {
   const strategy = strategyOf(state.cluster, findProject(state, projectOf(vm.name)), vm.spec.placement);
   const at = { hostId: from.id, zone: hostZone(from) };
@@ -158,7 +162,7 @@ export function planRebalance(state: ClusterState, max: number): RebalancePlan {
   const hosts = [...state.hosts()].filter(({ membership }) => membership !== 'leaving');
   const sources = hosts
     .filter(({ reachable, drain }) => reachable && drain === undefined)
-    .map((host) => ({ host, taken: taken(state, host) }))
+    .map((host) => ({ host, taken: usedShare(state, host) }))
     .sort((a, b) => b.taken - a.taken || a.host.id - b.host.id);
   const held = new PassLoads(state);
   const later = new Later(state.indexes);

@@ -3,7 +3,7 @@
  * migrations.
  */
 
-import { loadsWithout, staysPut } from '../machine/move/moving.ts';
+import { loadsWithout, whyMustStay } from '../machine/move/moving.ts';
 import { liveObstacle } from '../machine/move/obstacles.ts';
 import { isParked } from '../machine/move/parked.ts';
 import { failingHosts } from '../machine/move/starts.ts';
@@ -37,7 +37,7 @@ export type Relocation =
       readonly labels: readonly string[];
       readonly weigh: (by: number) => readonly Weighing[];
     }
-  /** It is stopped and fits nowhere now. It needs no room until it starts, so it may leave without a target. */
+  /** It is stopped and fits nowhere now. It needs no capacity until it starts, so it may leave without a target. */
   | { readonly type: 'release' }
   /** It cannot move. `message` follows the VM's name: `fits nowhere else: n3 has 1 vcpu free of 8`. */
   | {
@@ -47,18 +47,18 @@ export type Relocation =
       readonly parts?: Unplaceable['parts'];
     };
 
-/** The VM for an evacuation, which ignores its preferences. */
-function withoutWishes(vm: Vm): Vm {
+/** Returns the VM without its placement preferences, which an evacuation ignores. */
+function withoutPreferences(vm: Vm): Vm {
   const { prefer: _1, spread: _2, pack: _3, costWeight: _4, ...placement } = vm.spec.placement;
   return { ...vm, spec: { ...vm.spec, placement: { ...placement, strategy: 'most-available' } } };
 }
 
 /**
- * Finds a new host for `vm`, which has one. `loads` belong to a pass that has reserved room for other VMs. Default:
- * the loads of the state. The cost grows with the number of hosts.
+ * Finds a new host for an assigned VM. `loads` come from a pass that has reserved capacity for other VMs. Default: the
+ * loads of the state. The cost grows with the number of hosts.
  */
 export function relocate(state: ClusterState, vm: Vm, cause: MoveCause, loads?: Loads): Relocation {
-  const stays = staysPut(state, vm, cause);
+  const stays = whyMustStay(state, vm, cause);
   if (stays !== undefined) return { type: 'stuck', ...stays };
   const sourceId = vm.assignment?.hostId;
   const source = state.host(sourceId);
@@ -77,12 +77,12 @@ export function relocate(state: ClusterState, vm: Vm, cause: MoveCause, loads?: 
   const failing = failingHosts(state, vm, cause);
   const open = others.filter(({ id }) => !failing.has(id));
   const taking = open.filter((host) => misfits(vm, host, free).length === 0);
-  // A VM that holds nothing goes where it could also start, if there is such a host.
+  // An idle VM uses no capacity now. It prefers a host on which it could also start.
   const roomy = isIdle(vm) ? taking.filter((host) => misfits(withRoom(vm), host, free).length === 0) : [];
   const fitting = roomy.length > 0 ? roomy : taking;
-  const wanted = cause === 'evacuate' ? withoutWishes(vm) : vm;
+  const wanted = cause === 'evacuate' ? withoutPreferences(vm) : vm;
   const wantedStrategy = cause === 'evacuate' ? 'most-available' : strategy;
-  // No score is worth a restart.
+  // Hosts that allow a live migration are preferred, because no higher score is worth a restart.
   const live = cause === 'evacuate' ? [] : fitting.filter((host) => liveObstacle(state, vm, host) === undefined);
   const host = bestOf(
     wanted,
@@ -130,7 +130,7 @@ export function relocateTogether(
   const found = hostsTogether(state, company, others, loads);
   if ('message' in found) return { type: 'stuck', reason: 'NoHostFits', message: found.message };
   const strategy = strategyOf(state.cluster, findProject(state, projectOf(vm.name)), vm.spec.placement);
-  const wanted = cause === 'evacuate' ? withoutWishes(vm) : vm;
+  const wanted = cause === 'evacuate' ? withoutPreferences(vm) : vm;
   const wantedStrategy = cause === 'evacuate' ? 'most-available' : strategy;
   const free = loadsWithout(state, vm, known);
   const host = bestOf(wanted, wantedStrategy, [...found.hosts], free, state.cluster?.lastTurnHostId ?? 0);

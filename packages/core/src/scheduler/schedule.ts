@@ -47,7 +47,7 @@ export interface ScheduleLimits {
 /** Limits that keep the commands of one pass within a few rounds of the log. */
 export const SCHEDULE_LIMITS: ScheduleLimits = { assignments: 1024, explanations: 64, preemptions: 16 };
 
-/** The host that has lost a VM with its lease, if it is reachable. */
+/** The host from which the VM was taken when that host's lease ended, if it is reachable again. */
 function formerHost(state: ClusterState, { takenFrom }: Vm): Host | undefined {
   const host = takenFrom?.load && state.host(takenFrom.hostId);
   return host?.reachable === true ? host : undefined;
@@ -123,6 +123,9 @@ class Pass {
     }
   }
 
+  /**
+   * Decides about one VM: assigns it, returns it to its former host, preempts other VMs for it, or leaves it pending.
+   */
   consider(vm: Vm): void {
     const { placement } = vm.spec;
     const strategy = this.#strategyOf(vm);
@@ -138,7 +141,7 @@ class Pass {
     }
     const kind = this.#kindOf.get(vm) ?? kindOf(vm, strategy);
     const found = placement.host === undefined ? this.#candidates(vm, strategy, kind) : undefined;
-    const host = placement.host === undefined ? this.#best(vm, strategy, found) : this.#only(vm, placement.host);
+    const host = placement.host === undefined ? this.#best(vm, strategy, found) : this.#pinnedHost(vm, placement.host);
     if (host !== undefined) {
       const weighing = this.#by === undefined ? undefined : this.#weigh(vm, strategy, host, found);
       this.#loads.place(vm, host.id, strategy === 'round-robin');
@@ -150,7 +153,7 @@ class Pass {
     else if (!this.#waitsForRoom(vm) && !this.#makeRoom(vm, kind)) this.#left.push({ vm, kind });
   }
 
-  /** The host on which the VM can go on as it is. */
+  /** The VM's former host, if the VM can continue there unchanged. */
   #returnHost(vm: Vm): Host | undefined {
     const host = formerHost(this.#state, vm);
     if (host === undefined || formerEpoch(vm, host.id) === undefined) return undefined;
@@ -218,12 +221,13 @@ class Pass {
     return bestOf(vm, strategy, hosts, loads, loads.lastTurn);
   }
 
-  #only(vm: Vm, name: string): Host | undefined {
+  /** The host that the VM is pinned to, if the VM fits there. */
+  #pinnedHost(vm: Vm, name: string): Host | undefined {
     const host = this.#state.hostByName(name);
     return host !== undefined && misfits(vm, host, this.#loads).length === 0 ? host : undefined;
   }
 
-  /** Whether other VMs are being preempted for it. The room that they leave is reserved for it. */
+  /** Whether other VMs are already being preempted for this VM. If so, reserves the capacity that they free for it. */
   #waitsForRoom(vm: Vm): boolean {
     for (const hostId of this.#state.indexes.roomMadeOn(vm.name)) {
       const host = this.#state.host(hostId);
@@ -234,6 +238,7 @@ class Pass {
     return false;
   }
 
+  /** Tries to preempt other VMs for this VM. Returns whether it has added such a command. */
   #makeRoom(vm: Vm, kind: string): boolean {
     const { host } = vm.spec.placement;
     const hosts = host === undefined ? this.#hosts.all : this.#hosts.all.filter(({ name }) => name === host);

@@ -6,7 +6,7 @@ import { inProject } from '../machine/state/label-scope.ts';
 import type { Loads, Occupancy } from '../machine/state/occupancy.ts';
 import { type Host, hasKvm, hostCapacity, hostLabels, hostZone, type Resources } from '../model/host/host.ts';
 import { emulatedOn } from '../model/placement/emulation.ts';
-import { type CompanyWish, hasPair, type Strategy } from '../model/placement/placement.ts';
+import { hasPair, type LabelPreference, type Strategy } from '../model/placement/placement.ts';
 import { PARTS_MAX } from '../model/placement/weighing.ts';
 import { type Vm, vmResources } from '../model/vm/vm.ts';
 
@@ -53,11 +53,11 @@ function strategyPoints(strategy: Strategy, need: Resources, host: Host, load: O
   return points(STRATEGY_WEIGHT, strategy === 'most-available' ? left : 1 - left);
 }
 
-function spreadPoints({ weight }: CompanyWish, there: number): number {
+function spreadPoints({ weight }: LabelPreference, there: number): number {
   return points(weight, 1 / (1 + there));
 }
 
-function packPoints({ weight }: CompanyWish, there: number): number {
+function packPoints({ weight }: LabelPreference, there: number): number {
   return points(weight, there / (1 + there));
 }
 
@@ -80,7 +80,7 @@ function kvmPoints(vm: Vm, host: Host): number {
   return rank === 0 ? 0 : points(-KVM_WEIGHT, rank);
 }
 
-/** Whether the VM has lost its host, and has standby hosts. */
+/** Whether the VM prefers hosts that hold its runner: it has lost its host, and has standby hosts. */
 export function prefersReady({ assignment, standbyHosts }: Vm): boolean {
   return assignment === null && standbyHosts !== undefined;
 }
@@ -90,7 +90,10 @@ export function readyPoints(vm: Vm, host: Host): number {
   return prefersReady(vm) && isReadyOn(vm, host.id) ? points(READY_WEIGHT, 1) : 0;
 }
 
-/** Whether the score has a part for {@link readyPoints}. A record has no room for it beside all possible preferences. */
+/**
+ * Whether the score has a part for {@link readyPoints}. A weighing has a limited number of parts, so this part is left
+ * out if the preferences use them up.
+ */
 function showsReady(vm: Vm): boolean {
   if (!prefersReady(vm)) return false;
   const { prefer = [], spread = [], pack = [] } = vm.spec.placement;
@@ -163,7 +166,7 @@ export function addPartPoints(
   if (prefer !== undefined) {
     for (const { label, weight } of prefer) found.push(hasPair(hostLabels(host), label) ? points(weight, 1) : 0);
   }
-  const there = ({ per, label }: CompanyWish) =>
+  const there = ({ per, label }: LabelPreference) =>
     (per === 'host' ? load : loads.zone(hostZone(host))).count(inProject(vm, label));
   if (spread !== undefined) for (const wish of spread) found.push(spreadPoints(wish, there(wish)));
   if (pack !== undefined) for (const wish of pack) found.push(packPoints(wish, there(wish)));

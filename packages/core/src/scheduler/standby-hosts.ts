@@ -19,10 +19,12 @@ import { wantedBuild } from '../model/vm/wanted-build.ts';
 import { isHostBound } from '../model/volume/vm-data.ts';
 import { hostPoints, zonePoints } from './score.ts';
 
-/** Whether a host would take the VM: `now`, once it has `room`, once it is `back` in service, or `never`. */
-type Takes = 'now' | 'room' | 'back' | 'never';
+/**
+ * When a host could take the VM: `now`, once it has free capacity (`room`), once it is `back` in service, or `never`.
+ */
+type Availability = 'now' | 'room' | 'back' | 'never';
 
-const BY_RULE: Readonly<Record<Misfit['rule'], Takes>> = {
+const BY_RULE: Readonly<Record<Misfit['rule'], Availability>> = {
   pinned: 'never',
   leaving: 'never',
   taken: 'never',
@@ -47,11 +49,11 @@ const BY_RULE: Readonly<Record<Misfit['rule'], Takes>> = {
   apart: 'room',
   limit: 'room',
   hostPort: 'room',
-  // A restart of n3xd is over in seconds. The VMs that this one must be near share its host, and leave with it.
+  // A restart of n3xd is over in seconds. The VMs that the VM must be near share its host, and leave with it.
   restarting: 'now',
   near: 'now',
 };
-const WORST_FIRST: readonly Takes[] = ['never', 'back', 'room'];
+const WORST_FIRST: readonly Availability[] = ['never', 'back', 'room'];
 
 /** Judges hosts for one VM, as if its own host were lost. */
 class StandbyJudge {
@@ -69,13 +71,13 @@ class StandbyJudge {
     this.#vm = vm;
   }
 
-  /** The loads without the VM itself. They are costly to make. */
+  /** The loads without the VM itself. They are costly to compute, so this happens on first use. */
   get #loads(): Loads {
     this.#without ??= loadsWithout(this.#state, this.#vm);
     return this.#without;
   }
 
-  takes(host: Host): Takes {
+  takes(host: Host): Availability {
     const { facts } = host;
     // A runner is made for the architecture of the host that built it.
     if (host.id === this.#home.id || facts === undefined || facts.system !== this.#home.facts?.system) return 'never';
@@ -104,15 +106,18 @@ class StandbyJudge {
   }
 }
 
-/** A number that looks random, but is always the same for a VM and a host. It spreads the VMs of a host over the others. */
-function lot(vm: Vm, { id }: Host): number {
+/**
+ * A tie-breaker that looks random, but is always the same for a VM and a host. It spreads the VMs of a host over the
+ * other hosts.
+ */
+function tieBreaker(vm: Vm, { id }: Host): number {
   let mixed = Math.imul(vmSlot(vm), 0x9e3779b1) ^ Math.imul(id, 0x85ebca6b);
   mixed = Math.imul(mixed ^ (mixed >>> 16), 0x7feb352d);
   mixed = Math.imul(mixed ^ (mixed >>> 15), 0x846ca68b);
   return (mixed ^ (mixed >>> 16)) >>> 0;
 }
 
-/** The VM that this one will follow to another host, because of its affinity. Two VMs never follow each other. */
+/** Returns the VM that `vm` will follow to another host because of its affinity. Two VMs never follow each other. */
 function followed(state: ClusterState, vm: Vm, home: Host): Vm | undefined {
   const label = vm.spec.placement.near?.[0];
   if (label === undefined) return undefined;
@@ -126,7 +131,7 @@ function followed(state: ClusterState, vm: Vm, home: Host): Vm | undefined {
   return first;
 }
 
-/** A choice, and what it has cost. */
+/** The chosen standby hosts, and the work that the choice took. */
 export interface ChosenHosts {
   /** By rising id. */
   readonly hostIds: readonly number[];
@@ -136,13 +141,16 @@ export interface ChosenHosts {
 
 interface Judged {
   readonly id: number;
-  /** Whether it would take the VM now, and has not said that it cannot get the runner. */
+  /** Whether the host would take the VM now, and has not reported that it cannot get the runner. */
   readonly isGood: boolean;
   readonly isReady: boolean;
   readonly refuses: boolean;
 }
 
-/** A search ends when it has found this many hosts that would take the VM. Each VM begins at another host. */
+/**
+ * A search ends when it has found this many hosts that would take the VM. Each VM begins its search at a different
+ * host.
+ */
 const GOOD_ENOUGH = 32;
 
 /** Hosts that are not chosen yet, best first. */
@@ -150,14 +158,20 @@ function candidates(state: ClusterState, vm: Vm, home: Host, judge: StandbyJudge
   const found: { id: number; isGood: boolean; points: number; isApart: boolean; lot: number }[] = [];
   let looks = 0;
   let good = 0;
-  for (const host of rotated([...state.hosts()], lot(vm, home))) {
+  for (const host of rotated([...state.hosts()], tieBreaker(vm, home))) {
     if (good >= GOOD_ENOUGH) break;
     looks += 1;
     const takes = kept.some(({ id }) => id === host.id) ? 'never' : judge.takes(host);
     if (takes === 'never' || takes === 'back') continue;
     if (takes === 'now') good += 1;
     const isApart = hostZone(host) !== hostZone(home);
-    found.push({ id: host.id, isGood: takes === 'now', points: judge.points(host), isApart, lot: lot(vm, host) });
+    found.push({
+      id: host.id,
+      isGood: takes === 'now',
+      points: judge.points(host),
+      isApart,
+      lot: tieBreaker(vm, host),
+    });
   }
   found.sort(
     (a, b) =>
@@ -174,15 +188,16 @@ function idsOf(hosts: readonly Judged[]): number[] {
   return hosts.map(({ id }) => id).sort((a, b) => a - b);
 }
 
-/** The standby hosts that a VM should have. Undefined when it should keep what it has, whatever that is. */
+/** Returns the standby hosts that a VM should have. Undefined when its current ones should stay unchanged. */
 export function chooseStandbyHosts(state: ClusterState, vm: Vm): ChosenHosts | undefined {
   if (!needsStandby(vm)) return { hostIds: [], looks: 1 };
   const home = state.host(vm.assignment?.hostId);
   const runner = wantedBuild(vm)?.runner;
-  // The old hosts may be about to take it. And after an update, they have most of what the next build will need.
+  // If the VM's host is unreachable, the current standby hosts may be about to take the VM. And after an update, they
+  // have most of what the next build will need.
   if (home?.reachable !== true || runner === undefined) return undefined;
   const judge = new StandbyJudge(state, vm, home);
-  const takes = (id: number): Takes => {
+  const takes = (id: number): Availability => {
     const host = state.host(id);
     return host === undefined ? 'never' : judge.takes(host);
   };

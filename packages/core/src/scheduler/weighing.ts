@@ -48,7 +48,10 @@ export interface Question {
   readonly by: number;
 }
 
-/** Whether the record has the points for KVM: if they differ, and there is room for them. */
+/**
+ * Whether the weighing includes the points for KVM: only if the hosts differ in it, and the limit on parts allows one
+ * more.
+ */
 function showsKvm(vm: Vm, names: readonly string[], hosts: readonly Host[]): boolean {
   return names.length < PARTS_MAX && differInKvm(vm, hosts);
 }

@@ -56,7 +56,7 @@ function fieldsOf(message: PeerMessage): readonly Field[] {
         ...(message.leaders === undefined ? [] : [message.leaders]),
       ];
     case 'leaseRenew':
-      return [MESSAGE_CODES.leaseRenew, message.bootId, message.sequence, ...renewalNews(message)];
+      return [MESSAGE_CODES.leaseRenew, message.bootId, message.sequence, ...optionalRenewalFields(message)];
     case 'leaseGrant':
       return [
         MESSAGE_CODES.leaseGrant,
@@ -86,7 +86,8 @@ function fieldsOf(message: PeerMessage): readonly Field[] {
   }
 }
 
-function renewalNews({ isDiskSlow, isOverloaded, stateHash }: LeaseRenewMessage): readonly Field[] {
+/** Returns the optional trailing fields of a lease renewal. Empty if none is set. */
+function optionalRenewalFields({ isDiskSlow, isOverloaded, stateHash }: LeaseRenewMessage): readonly Field[] {
   const later = [...(stateHash ? [stateHash.index, stateHash.hash] : []), ...(isOverloaded ? [true] : [])];
   return isDiskSlow || later.length > 0 ? [isDiskSlow === true, ...later] : [];
 }

@@ -1,15 +1,19 @@
 /**
- * Lets new connections begin their handshakes at the rate that a host can bear. A handshake costs as much as a hundred
- * renewals, and hundreds of agents may dial together. Idle time earns handshakes, so a busy host begins few.
+ * Limits the rate at which new connections begin their handshakes. A handshake costs as much as a hundred lease
+ * renewals, and hundreds of agents may dial together. The process earns credit for handshakes while it is idle, so a
+ * busy host begins few.
  */
 
 /** Idle time in ms that earns one handshake. */
 const IDLE_MS = 10;
-/** Share of all time that counts as idle, so that a busy host still lets a few peers in. */
+/** Minimum share of elapsed time that counts as idle, so that a busy host still lets a few peers in. */
 const LEAST_IDLE = 0.02;
-/** Maximum number of handshakes that a host saves up for. */
-const SAVED = 8;
-/** Maximum number of handshakes at a time, and for how many ms each counts. So slow peers, or their shared link, get no more than they can finish. */
+/** Maximum number of handshakes for which a host can save credit. */
+const BURST_MAX = 8;
+/**
+ * Maximum number of concurrent handshakes, and for how many ms each counts towards it. So slow peers, or their shared
+ * link, get no more than they can finish.
+ */
 const AT_ONCE = { count: 8, ms: 3_000 };
 /** The same maximum for one address. Otherwise a scanner with silent connections would keep all members out. */
 const PER_ADDRESS = 4;
@@ -39,7 +43,7 @@ export class HandshakeQueue<Connection> {
   readonly #parts: HandshakeParts<Connection>;
   readonly #waiting = new Map<Connection, number>();
   readonly #begun = new Map<Connection, number>();
-  #earnedMs = SAVED * IDLE_MS;
+  #earnedMs = BURST_MAX * IDLE_MS;
   #last: { readonly nowMs: number; readonly idleMs: number };
 
   constructor(parts: HandshakeParts<Connection>) {
@@ -66,7 +70,7 @@ export class HandshakeQueue<Connection> {
     const parts = this.#parts;
     const now = { nowMs: parts.nowMs(), idleMs: parts.idleMs() };
     const idleMs = Math.max(now.idleMs - this.#last.idleMs, (now.nowMs - this.#last.nowMs) * LEAST_IDLE);
-    this.#earnedMs = Math.min(SAVED * IDLE_MS, this.#earnedMs + idleMs);
+    this.#earnedMs = Math.min(BURST_MAX * IDLE_MS, this.#earnedMs + idleMs);
     this.#last = now;
     for (const [connection, sinceMs] of this.#begun) {
       if (parts.isOver(connection) || now.nowMs - sinceMs >= AT_ONCE.ms) this.#begun.delete(connection);

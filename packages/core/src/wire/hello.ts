@@ -21,9 +21,10 @@ export interface Hello {
 }
 
 /**
- * Why a host refuses a stream. The order is the code on the wire. `superseded`: the other host's cluster was recovered
- * or restored, and continues under the id that this host uses. `notKnownYet`: the other host has joined after this host's state.
- * Released builds cannot read that reason, and just dial again.
+ * Why a host refuses a stream. The order is the code on the wire.
+ * - `superseded`: the other host's cluster was recovered or restored, and continues under the id that this host uses.
+ * - `notKnownYet`: the other host has joined more recently than this host's state shows. Released builds cannot read
+ *   that reason, and just dial again.
  */
 export const REFUSALS = ['version', 'wrongCluster', 'unknownMember', 'wrongHost', 'superseded', 'notKnownYet'] as const;
 

@@ -1,4 +1,6 @@
-/** Messages between the loops of two hosts. `frame.ts` has the encoding and its limits. */
+/**
+ * Messages between the loops of two hosts. `codec.ts` has the encoding, and `frame.ts` the framing and its size limit.
+ */
 import type { Entry, LogIndex, Message, NodeId, SnapshotMeta, Term } from '../raft/types.ts';
 
 /** A message that can tell its receiver of later commits. */
@@ -45,7 +47,7 @@ export interface SnapshotAck {
   readonly next: number;
 }
 
-/** The transfer of a snapshot to a host whose state differs, apart from Raft. Sent only from command format 7 on. */
+/** Transfers a snapshot, outside of Raft, to a host whose state has diverged. Sent only from command format 7 on. */
 export interface ResyncMessage {
   readonly type: 'resync';
   readonly message: SnapshotChunk | SnapshotAck;

@@ -13,11 +13,14 @@ const FLOAT = new DataView(new ArrayBuffer(8));
 /** A cursor over one payload. Every method throws {@link WireError} `malformed` or `outOfRange`, and nothing else. */
 export class PayloadReader {
   readonly #bytes: Uint8Array;
-  /** Made for the first byte string. A view of a receive buffer would let one small log entry keep all of it alive. */
+  /**
+   * A copy of the payload, made when the first byte string is read. A view of the receive buffer would let one small
+   * log entry keep the whole buffer alive.
+   */
   #copy: Uint8Array | undefined;
   #at = 0;
 
-  /** No result refers to `bytes`. */
+  /** Results never share memory with `bytes`. */
   constructor(bytes: Uint8Array) {
     this.#bytes = bytes;
   }
@@ -127,7 +130,10 @@ export class PayloadReader {
     return byte;
   }
 
-  /** A big-endian number of so many bytes. Beyond the safe integers it is rounded, but never to a safe one. */
+  /**
+   * Reads a big-endian number of this many bytes. A value beyond the safe integers is rounded, but never to a safe
+   * integer.
+   */
   #number(bytes: number): number {
     let value = 0;
     for (let i = 0; i < bytes; i++) value = value * 256 + this.#byte();

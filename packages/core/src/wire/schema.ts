@@ -64,7 +64,7 @@ export const TRANSITIONS: readonly ConfChangeTransition[] = ['auto', 'implicit',
 /** Steps of a configuration change, in the order of their codes. Part of the wire format. */
 export const CHANGE_TYPES: readonly ConfChangeSingle['type'][] = ['addVoter', 'addLearner', 'remove', 'update'];
 
-/** Maximum number of elements of each list, and maximum size in bytes of each text. */
+/** Maximum number of elements of each list, and maximum size in bytes of each string. */
 export const WIRE_LIMITS = {
   /** Entries of one message. */
   entries: 65_536,
@@ -116,6 +116,7 @@ export function checkAddressing(message: PeerMessage, sender: NodeId, receiver: 
   throw new WireError('wrongSender', `${type} claims to be from host ${from} but comes from ${sender}`);
 }
 
+/** Reads a message that may begin with the prefix `compareAt` or `resync`. */
 function readPrefixed(r: PayloadReader, code: number, fields: number): PeerMessage {
   if (code === MESSAGE_CODES.compareAt) {
     const compareAt = r.positive();

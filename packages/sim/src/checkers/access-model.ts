@@ -1,11 +1,15 @@
 /**
- * A small model of users, keys and approved sources. It follows the commands that succeeded. It reads no stamp and no
- * state, and shares no code with the product.
+ * A small reference model of users, API keys and approved flake sources. It is updated only from the commands that
+ * succeeded. It never reads the cluster state or what a host has attached to a request, and shares no code with the
+ * product.
  */
 import type { Command } from '@n3x/core/machine/command';
 import type { Grant, RoleName } from '@n3x/core/model/user/role';
 
-/** The true sender of a request: the bearer of a key, the user of a further socket, or root on a server. */
+/**
+ * The true sender of a request: the bearer of an API key, the user to whom an extra socket belongs, or root on a server
+ * (`'socket'`).
+ */
 export type Sender = { readonly key: string } | { readonly user: string } | 'socket';
 
 /** What a role lets its holder do. */
@@ -34,11 +38,11 @@ interface Credential {
   readonly user: string | undefined;
   readonly untilMs: number;
   readonly grant?: Grant;
-  /** The user and the machine key behind an invitation. It ends when one of them loses a right. */
+  /** The user and the machine key that created an invitation. The invitation ends when either loses a right. */
   readonly makers?: readonly (string | Credential | undefined)[];
-  /** Index of its revocation. */
+  /** The log index at which the key was revoked. */
   endedAt?: number;
-  /** The hash of the login that an invitation has bought. */
+  /** The hash of the login key for which this invitation was redeemed. */
   bought?: string;
 }
 
@@ -46,11 +50,11 @@ function idOf({ secretHash }: { readonly secretHash: string }): string {
   return secretHash.slice(0, 16);
 }
 
-/** The rights after the last entry. */
+/** Holds everyone's rights as of the last applied entry. */
 export class AccessModel {
   readonly #users = new Map<string, Person>();
   readonly #keys = new Map<string, Credential>();
-  /** `USER KEY` for every key that a user has ever had. A secret can come back as the key of someone else. */
+  /** `USER KEY` for every key that a user has ever had. The same secret may later be reused for another user's key. */
   readonly #owned = new Set<string>();
   readonly #sources = new Map<string, readonly string[]>();
 
@@ -82,7 +86,7 @@ export class AccessModel {
     return this.keyOf(sender)?.type !== 'machine' && this.#owned.has(`${this.userOf(sender)} ${id}`);
   }
 
-  /** Why the sender may do nothing at the wall time `atMs`; undefined when the cluster accepts it. */
+  /** Returns why the sender is not authenticated at the wall time `atMs`, or undefined if the cluster accepts it. */
   whyOut(sender: Exclude<Sender, 'socket'>, atMs: number): string | undefined {
     const key = this.keyOf(sender);
     if ('key' in sender && key === undefined) return 'the key does not exist';
@@ -94,7 +98,10 @@ export class AccessModel {
       : `user ${user} is disabled or deleted`;
   }
 
-  /** Whether the key and its user both have a power in a project, or without one in the whole cluster. */
+  /**
+   * Whether both the sender's key and its user have `power` in `project`. Without a project, they need it in the whole
+   * cluster.
+   */
   has(sender: Exclude<Sender, 'socket'>, power: Power, project?: string): boolean {
     const gives = (grant: Grant): boolean =>
       (grant.project ?? project) === project && POWERS[grant.role].includes(power);
@@ -104,7 +111,7 @@ export class AccessModel {
     return user === undefined || this.grantsOf(user).some(gives);
   }
 
-  /** A command has made a change. `atMs` is the wall time of its proposal. */
+  /** Updates the model with a command that has changed the state. `atMs` is the wall time of its proposal. */
   apply(index: number, atMs: number, sender: Sender, command: Command): void {
     const end = (matches: (key: Credential, id: string) => boolean): void => {
       for (const [id, key] of this.#keys) if (matches(key, id)) key.endedAt ??= index;
@@ -151,7 +158,7 @@ export class AccessModel {
         const invitation = this.#keys.get(command.invitation);
         if (invitation === undefined) return;
         invitation.bought = command.secretHash;
-        // No run lasts as long as a login.
+        // A login outlasts any simulation run.
         this.#add(idOf(command), { type: 'login', user: invitation.user, untilMs: Number.POSITIVE_INFINITY });
         return;
       }

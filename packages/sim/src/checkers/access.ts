@@ -52,7 +52,10 @@ export function senderText(sender: Sender): string {
 
 /** Checks the changes of users and keys. */
 export class AccessRules {
-  /** `revokedInFlight` counts the outdated permits whose sender had really lost the right. */
+  /**
+   * `outdatedPermits` counts requests that were refused because rights changed after a host had allowed them.
+   * `revokedInFlight` counts those whose sender had really lost the right.
+   */
   readonly counts = {
     permittedChanges: 0,
     outdatedPermits: 0,
@@ -65,7 +68,7 @@ export class AccessRules {
   readonly #model = new AccessModel();
   readonly #senders = new Map<string, Sender>();
 
-  /** A client is about to send a request. Other requests are not checked. */
+  /** Records the sender of a request that a client is about to send. Only recorded requests are checked. */
   asked(requestId: string, sender: Sender): void {
     this.#senders.set(requestId, sender);
   }
@@ -79,28 +82,28 @@ export class AccessRules {
       if (result.ok && result.changed) this.#model.apply(index, atMs, sender, command);
       return;
     }
-    const forbidden = this.#model.whyOut(sender, atMs) ?? this.#lacks(sender, this.#needs(sender, command));
+    const forbidden = this.#model.whyOut(sender, atMs) ?? this.#missingPower(sender, this.#needs(sender, command));
     if (!result.ok) {
-      this.#count(command, result.error, forbidden !== undefined);
+      this.#countRefusal(command, result.error, forbidden !== undefined);
       return;
     }
-    const refuse = (rule: string, why: string | undefined): void => {
+    const failIf = (rule: string, why: string | undefined): void => {
       if (why === undefined) return;
       const what = `${command.type} by ${senderText(sender)} (request ${requestId})`;
       throw new Violation(rule, `${what} succeeded at index ${index}, but ${why}`);
     };
-    refuse(PERMITTED, forbidden);
-    refuse(INVITATION_ONCE, this.#whyUsed(command));
+    failIf(PERMITTED, forbidden);
+    failIf(INVITATION_ONCE, this.#whyInvitationInvalid(command));
     if (!result.changed) return;
-    refuse(NO_ESCALATION, this.#whyTooMuch(sender, command));
+    failIf(NO_ESCALATION, this.#whyEscalates(sender, command));
     const { admins } = this.#model;
     this.#model.apply(index, atMs, sender, command);
-    if (admins > 0 && this.#model.admins === 0) refuse(LAST_ADMIN, 'it removed the last admin');
+    if (admins > 0 && this.#model.admins === 0) failIf(LAST_ADMIN, 'it removed the last admin');
     this.counts.permittedChanges++;
     if (command.type === 'keyLogin') this.counts.logins++;
   }
 
-  #count(
+  #countRefusal(
     { type }: Command,
     error: Extract<AppliedProposal['result'], { ok: false }>['error'],
     isForbidden: boolean,
@@ -110,7 +113,7 @@ export class AccessRules {
     if (isOutdated(error) && isForbidden) counts.revokedInFlight++;
     if (error.code === ERROR_CODES.tokenUsed) counts.secondLogins++;
     if (error.code === ERROR_CODES.forbidden) counts.escalationsRefused++;
-    // The cluster has no other rule against these commands.
+    // The last-admin rule is the only reason for which the cluster refuses these commands.
     const takesRole = type === 'userSet' || type === 'userDelete' || type === 'userRevoke';
     if (takesRole && error.code === ERROR_CODES.refused) counts.lastAdminsKept++;
   }
@@ -142,25 +145,25 @@ export class AccessRules {
     }
   }
 
-  #lacks(sender: Remote, needs: readonly Needed[]): string | undefined {
+  #missingPower(sender: Remote, needs: readonly Needed[]): string | undefined {
     const [power, project = 'the whole cluster'] = needs.find((need) => !this.#model.has(sender, ...need)) ?? [];
     return power === undefined ? undefined : `the sender may not ${power} in ${project}`;
   }
 
-  #whyUsed(command: Command): string | undefined {
+  #whyInvitationInvalid(command: Command): string | undefined {
     if (command.type !== 'keyLogin') return undefined;
     const { type, bought = command.secretHash } = this.#model.keyOf({ key: command.invitation }) ?? {};
     if (type !== 'invitation') return 'that key is not an invitation';
     return bought === command.secretHash ? undefined : 'another client has used the invitation';
   }
 
-  #whyTooMuch(sender: Remote, command: Command): string | undefined {
+  #whyEscalates(sender: Remote, command: Command): string | undefined {
     if (command.type === 'keyCreate' && this.#model.keyOf(sender)?.type === 'machine') {
       return 'the new key can outlive the machine key that made it';
     }
     if (!('grant' in command) || command.grant === undefined) return undefined;
     const { role, project } = command.grant;
-    return this.#lacks(
+    return this.#missingPower(
       sender,
       POWERS[role].map((power) => [power, project]),
     );

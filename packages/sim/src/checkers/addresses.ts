@@ -1,6 +1,6 @@
 /**
- * S4 for addresses, checked from outside: which VM gets which address from the log, and when in true time. This never
- * uses the code that it checks.
+ * Checks S4 for addresses and for ports of the virtual IP. It tracks which VM the log gives each address to, and when
+ * in true time. It never uses the code that it checks.
  */
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { Vm } from '@n3x/core/model/vm/vm';
@@ -54,7 +54,9 @@ export class AddressRules {
   readonly #addresses = new Map<string, Seen>();
   /** Addresses of each VM, by name. */
   readonly #vms = new Map<string, { readonly uid: string; readonly addresses: readonly string[] }>();
-  /** The ports of the cluster's address, by VM. The members of a set have the same holder. */
+  /**
+   * The ports of the virtual IP, by VM name. `holder` is the set's uid for a member of a set, or else the VM's name.
+   */
   readonly #ports = new Map<string, { readonly holder: string; readonly ports: ReadonlySet<string> }>();
   #holdMs = 0;
   #now: () => number = () => 0;
@@ -75,11 +77,11 @@ export class AddressRules {
   /** An entry was applied for the first time on any host. */
   applied(changes: readonly ObjectChange[]): void {
     for (const { kind, name, object } of changes) {
-      if (kind === 'vm') this.#changed(name, object?.kind === 'vm' ? object : undefined);
+      if (kind === 'vm') this.#checkVm(name, object?.kind === 'vm' ? object : undefined);
     }
   }
 
-  #claimed(name: string, vm: Vm | undefined): void {
+  #checkPorts(name: string, vm: Vm | undefined): void {
     this.#ports.delete(name);
     if (vm?.spec.source.kind !== 'inline') return;
     const own = { holder: vm.memberOf?.uid ?? name, ports: new Set<string>() };
@@ -95,9 +97,10 @@ export class AddressRules {
     }
   }
 
-  #changed(name: string, vm: Vm | undefined): void {
-    this.#claimed(name, vm);
-    // A twin of a real cluster has leases of a real router.
+  #checkVm(name: string, vm: Vm | undefined): void {
+    this.#checkPorts(name, vm);
+    // Check leases only once `expect` has set a hold time. A simulated copy of a real cluster has leases from a real
+    // router.
     for (const { position, leased } of (this.#holdMs > 0 && vm?.seenAddresses) || []) {
       if (leased === undefined || leased === leaseFor(vm?.allocation.macs[position] ?? '')) continue;
       throw new Violation(LEASE_TRUE, `${name} has the lease ${leased}, which the router has not given to it`);
@@ -114,10 +117,10 @@ export class AddressRules {
     }
     if (vm === undefined) this.#vms.delete(name);
     else this.#vms.set(name, { uid: vm.uid, addresses });
-    for (const address of addresses) if (vm !== undefined) this.#given(address, vm);
+    for (const address of addresses) if (vm !== undefined) this.#checkAssigned(address, vm);
   }
 
-  #given(address: string, { name, uid }: Vm): void {
+  #checkAssigned(address: string, { name, uid }: Vm): void {
     const seen = this.#addresses.get(address);
     if (seen?.user === uid) return;
     if (seen?.user !== undefined) {

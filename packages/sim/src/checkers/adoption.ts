@@ -17,8 +17,8 @@ export const LEFT_ALONE = rule('V8 adopted-left-alone', {
 
 /** Watches the actions of hosts on VMs that they did not create. */
 export class LeftAlone implements WorldObserver {
-  /** By uid, which a found VM keeps for its whole lifetime. */
-  readonly #whose = new Map<string, 'adopted' | 'released'>();
+  /** The status of each VM that existed before n3x, by uid. Such a VM keeps its uid for its whole lifetime. */
+  readonly #statusByUid = new Map<string, 'adopted' | 'released'>();
   #adoptions = 0;
   #releases = 0;
 
@@ -29,24 +29,24 @@ export class LeftAlone implements WorldObserver {
 
   /** The cluster has agreed that n3x manages the VM from now on. */
   adopted(uid: string): void {
-    if (this.#whose.get(uid) !== 'adopted') this.#adoptions++;
-    this.#whose.set(uid, 'adopted');
+    if (this.#statusByUid.get(uid) !== 'adopted') this.#adoptions++;
+    this.#statusByUid.set(uid, 'adopted');
   }
 
-  /** The marks of n3x were removed. */
+  /** n3x has handed the VM back, and removed its markers from it. */
   released(uid: string): void {
-    if (this.#whose.get(uid) === 'adopted') this.#releases++;
-    this.#whose.set(uid, 'released');
+    if (this.#statusByUid.get(uid) === 'adopted') this.#releases++;
+    this.#statusByUid.set(uid, 'released');
   }
 
   acting(host: ObservedHost, action: DriverAction): void {
-    const isWhole = action.type === 'build' || action.type === 'start';
-    const [uid, name] = isWhole ? [action.vm.uid, action.vm.name] : [action.uid, action.name];
-    const whose = this.#whose.get(uid);
+    const carriesVm = action.type === 'build' || action.type === 'start';
+    const [uid, name] = carriesVm ? [action.vm.uid, action.vm.name] : [action.uid, action.name];
+    const whose = this.#statusByUid.get(uid);
     if (whose === undefined) return;
-    // It may end on its own or become unhealthy. Then it is treated like any other VM.
-    const isCare = action.type === 'start' || (action.type === 'stop' && action.unhealthy === true);
-    if (whose === 'adopted' && isCare) return;
+    // An adopted guest may exit or become unhealthy. n3x may then start or stop it like any other VM.
+    const isRecovery = action.type === 'start' || (action.type === 'stop' && action.unhealthy === true);
+    if (whose === 'adopted' && isRecovery) return;
     const how = whose === 'adopted' ? 'was adopted unchanged' : 'was handed back';
     throw new Violation(LEFT_ALONE, `${host.name} is about to ${action.type} ${name}, which ${how}`);
   }

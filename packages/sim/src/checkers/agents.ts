@@ -1,4 +1,4 @@
-/** An agent only proposes commands about its own host. */
+/** Checks that a confined agent gets only commands about its own host into the log. */
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import type { AppliedProposal } from './reference-machine.ts';
@@ -13,7 +13,7 @@ export const AGENTS_CONFINED = rule('access agents-confined', {
 
 /** Looks for forbidden proposals of agents in the committed log. */
 export class AgentRules {
-  /** `ownProposalsTaken` shows that the same way leads into the log for a proposal that is allowed. */
+  /** `ownProposalsTaken` is the control: it shows that allowed proposals do reach the log by the same route. */
   readonly counts = { forbiddenProposals: 0, ownProposalsTaken: 0 };
   readonly #forbidden = new Map<string, string>();
   readonly #allowed = new Set<string>();

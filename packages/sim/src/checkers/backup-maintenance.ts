@@ -1,4 +1,7 @@
-/** S7 and S8 for what follows a schedule's backups: the second copy, the check of its targets, and test restores. */
+/**
+ * Checks S7 and S8 for the maintenance tasks of a backup schedule: copies to a second target, verification of its
+ * targets, and test restores.
+ */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { warningsOf } from '@n3x/core/machine/warning/warnings';
 import type { BackupJob } from '@n3x/core/model/backup/backup-job';
@@ -26,9 +29,12 @@ export const BACKUP_CHECKED = rule('S8 backup-checked', {
 /** What the rules know from outside the log. */
 export interface MaintenanceFacts {
   repository(name: string): Repository;
-  /** The backups of a schedule whose jobs went well, unless a user has asked to delete them or a later one. */
+  /**
+   * The backups that a schedule's second target must cover: those of successful jobs, unless a user has asked to delete
+   * that backup or a later one of the same VM.
+   */
   owed(schedule: string): Kept[];
-  /** For a copy, the newest state that its source had when the job was created. */
+  /** For a copy job, the log index of the newest cluster state in its source when the job was created. */
   readonly stateIndex: number;
   /** The jobs that have read a whole target, as `JOB/TARGET`. */
   readonly verified: ReadonlySet<string>;
@@ -36,7 +42,7 @@ export interface MaintenanceFacts {
   readonly booted: ReadonlySet<string>;
 }
 
-/** The log index of the newest state in a repository; 0 without one. */
+/** The log index of the newest cluster state in a repository, or 0 if it has none. */
 export function newestStateIn({ states }: Repository): number {
   return Math.max(0, ...[...states.values()].map(({ index }) => index));
 }
@@ -52,6 +58,7 @@ function checkCopied(schedule: string, repository: Repository, facts: Maintenanc
   }
 }
 
+/** Checks that a copy or verification which the schedule now records as passed has really been done. */
 function checkPassed(before: BackupSchedule, after: BackupSchedule, job: BackupJob, facts: MaintenanceFacts): void {
   for (const { type, target, passedAtMs, behindIndex } of after.followUps ?? []) {
     const was = before.followUps?.find((one) => one.type === type && one.target === target);
@@ -62,6 +69,7 @@ function checkPassed(before: BackupSchedule, after: BackupSchedule, job: BackupJ
   }
 }
 
+/** Checks that a failed copy or verification raises a warning, if the schedule still asks for that task. */
 function checkWarned(state: ClusterState, { name, type, schedule = '', target, endedAtMs = 0 }: BackupJob): void {
   const { settings } = state.table('backupschedule').get(schedule) ?? {};
   const isAsked = type === 'copy' ? settings?.copyTo === target : settings?.verifyDays && settings.target === target;
@@ -69,13 +77,14 @@ function checkWarned(state: ClusterState, { name, type, schedule = '', target, e
   throw new Violation(BACKUP_CHECKED, `job ${name} (${type}) has failed, and schedule ${schedule} has no warning`);
 }
 
+/** Returns the times of a VM's passed test restores as one string, for comparison. */
 function passedTests(vm: ObjectChange['object'] | undefined): string {
   const schedules = (vm?.kind === 'vm' && vm.backups?.schedules) || [];
   const times = schedules.flatMap(({ test }) => test?.passedAtMs ?? []);
   return times.sort((a, b) => a - b).join();
 }
 
-function checkUndisturbed(state: ClusterState): void {
+function checkNoPruneDuringCopy(state: ClusterState): void {
   const running = [...state.table('backup').all()].filter((job) => job.state === 'running');
   for (const { name, source } of running) {
     const prune = running.find(({ type, target }) => type === 'prune' && target === source);
@@ -91,7 +100,7 @@ export function checkMaintenance(
   changes: readonly ObjectChange[],
   facts: MaintenanceFacts,
 ): void {
-  checkUndisturbed(state);
+  checkNoPruneDuringCopy(state);
   for (const { before, object } of changes)
     if (before?.kind === 'backupschedule' && object?.kind === 'backupschedule') checkPassed(before, object, job, facts);
   if (job.state === 'failed' && (job.type === 'copy' || job.type === 'verify')) checkWarned(state, job);

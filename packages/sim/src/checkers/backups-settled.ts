@@ -1,4 +1,7 @@
-/** L1 for backups. Once faults stop, schedules work again or say that they do not, and no job leaves anything behind. */
+/**
+ * Checks L1 for backups. Once faults stop, each schedule works again or reports that it cannot, and no job leaves
+ * anything behind. Each `why…` function describes what is still outstanding, or returns undefined.
+ */
 import { selects } from '@n3x/core/machine/backup/due';
 import { jobInTheWay } from '@n3x/core/machine/backup/turns';
 import { snapshotProblem } from '@n3x/core/machine/snapshot/request';
@@ -12,14 +15,14 @@ import type { Kept, Repository } from '../world/repository.ts';
 /** What these rules look at. */
 export interface BackupScene {
   readonly state: ClusterState;
-  /** The right time. */
+  /** The true wall time. */
   readonly wallMs: number;
   repository(name: string): Repository;
   /** Whether a backup was requested after the faults had stopped. */
   isFresh(backup: Kept): boolean;
 }
 
-/** A job that should end. Those of a target that stays silent cannot. */
+/** Reports a job that is still active. Jobs on a target that never answers cannot end, so they are ignored. */
 export function whyJobsNotDone({ state, repository }: BackupScene): string | undefined {
   const jobs = [...state.table('backup').all()].filter(isActive);
   const job = jobs.find(
@@ -30,7 +33,10 @@ export function whyJobsNotDone({ state, repository }: BackupScene): string | und
   return job && `job ${job.name} (${job.type}) is still ${job.state}${cause ?? ''}`;
 }
 
-/** A VM without a fresh backup by its schedule. If it cannot have one, the log must say so. */
+/**
+ * Reports a VM whose schedule has not backed it up since the faults. If a backup is impossible, the VM must be marked
+ * as overdue instead.
+ */
 export function whySchedulesNotDone({ state, repository, isFresh }: BackupScene): string | undefined {
   for (const schedule of state.table('backupschedule').all()) {
     const { name, snapshots, condition } = repository(schedule.settings.target);
@@ -46,7 +52,10 @@ export function whySchedulesNotDone({ state, repository, isFresh }: BackupScene)
   return undefined;
 }
 
-/** A test may fail, for example for lack of room. A VM that has changed waits for its next backup. */
+/**
+ * Whether a maintenance task has caught up. A recent test counts even if it failed, for example for lack of capacity. A
+ * VM whose spec has changed since its last backup needs no test.
+ */
 function isUpToDate({ state, wallMs }: BackupScene, schedule: BackupSchedule, task: MaintenanceTask): boolean {
   const { verifyDays = 0, testDays = 0 } = schedule.settings;
   const isRecent = (days: number, atMs = 0): boolean => Math.abs(wallMs - atMs) <= days * 86_400_000;
@@ -59,7 +68,10 @@ function isUpToDate({ state, wallMs }: BackupScene, schedule: BackupSchedule, ta
   });
 }
 
-/** A copy, check or test that has not caught up. With a silent target, the schedule must have a warning instead. */
+/**
+ * Reports a copy, verification or test that has not caught up. If a target never answers, the schedule must have a
+ * warning instead.
+ */
 export function whyMaintenanceNotDone(scene: BackupScene): string | undefined {
   const { state, repository, wallMs } = scene;
   for (const schedule of state.table('backupschedule').all()) {
@@ -74,7 +86,7 @@ export function whyMaintenanceNotDone(scene: BackupScene): string | undefined {
   return undefined;
 }
 
-/** A snapshot or a VM that has outlived its job. */
+/** Reports a snapshot or a test VM that has outlived its job. */
 export function whyLeftOver({ state }: BackupScene): string | undefined {
   const jobs = [...state.table('backup').all()];
   const bases = [...state.vms()].flatMap(({ backups }) => backups?.good.map(({ base }) => base) ?? []);

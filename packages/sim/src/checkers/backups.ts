@@ -1,6 +1,6 @@
 /**
- * S7: what n3x reports as saved can be restored. This compares the log with the repositories. It orders backups by the
- * indexes of their snapshots, and tells schedules apart by when it has seen them appear.
+ * Checks S7: what n3x reports as saved can be restored. It compares the log with the simulated repositories. It orders
+ * backups by the log indexes of their snapshots, and treats a schedule that is removed and created again as a new one.
  */
 
 import { failuresOf } from '@n3x/core/machine/backup/record';
@@ -65,24 +65,24 @@ export const BACKUP_TOLD = rule('S7 backup-told', {
   shows: ['clients', 'applies'],
 });
 
-/** One life of a schedule, from its creation to its removal. */
-interface Life {
-  /** The fewest backups that its retention has ever kept, and the most that it keeps now. */
+/** One incarnation of a schedule, from its creation to its removal. */
+interface ScheduleLife {
+  /** The minimum number of backups that its retention has ever kept. `most` is the maximum that it keeps now. */
   least: number;
   most: number;
   removedIndex: number;
 }
 
-/** A job, as it was created. */
-interface Asked {
+/** A job as it was created, and what has been observed about it since. */
+interface JobRecord {
   readonly job: BackupJob;
-  readonly life: Life | undefined;
+  readonly life: ScheduleLife | undefined;
   /** The uids of the volumes in each snapshot that it has had. */
   readonly uids: Map<string, readonly string[]>;
   readonly stateIndex: number;
-  /** Whether the command format had saved states then. */
+  /** Whether the command format at the job's creation required backups to save the cluster state too. */
   readonly needsState: boolean;
-  /** Its host has gone on writing after the log had ended it. */
+  /** Its host kept writing after the log had ended the job. */
   isLate: boolean;
 }
 
@@ -110,9 +110,11 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
   readonly stateForgotten = checkStateForgotten;
   readonly #state: () => ClusterState | undefined;
   readonly #repository: (name: string) => Repository;
-  readonly #lives = new Map<string, Life>();
-  readonly #asked = new Map<string, Asked>();
+  readonly #lives = new Map<string, ScheduleLife>();
+  readonly #jobs = new Map<string, JobRecord>();
+  /** The content of each volume in a snapshot, by snapshot id and volume uid. */
   readonly #taken = new Map<string, ReadonlyMap<string, number>>();
+  /** The content that each volume was filled with, by uid. */
   readonly #filled = new Map<string, number>();
   /** The running guests, as `HOST/UID`. */
   readonly #running = new Set<string>();
@@ -120,11 +122,11 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
   readonly #verified = new Set<string>();
   /** By target, the number of slices that have been read without a gap. */
   readonly #slices = new Map<string, number>();
-  /** The jobs that went well. */
+  /** The jobs that succeeded. */
   readonly #done = new Set<string>();
   /** All whole backups that this cluster has ever stored, and their copies. */
   readonly #made: Kept[] = [];
-  /** By the type of a job, the backups that users have named for one. */
+  /** The ids of the backups that jobs name: `deleted` for delete jobs, and `read` for all others. */
   readonly #named = { deleted: new Set<string | undefined>(), read: new Set<string | undefined>() };
 
   constructor(state: () => ClusterState | undefined, repository: (name: string) => Repository) {
@@ -152,7 +154,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
 
   /** The log index of a backup's snapshot, or else of the job that has stored it. */
   indexOf({ job, snapshot }: Kept): number {
-    return snapshot !== undefined ? snapshotIndex(snapshot) : (this.#asked.get(job)?.job.index ?? 0);
+    return snapshot !== undefined ? snapshotIndex(snapshot) : (this.#jobs.get(job)?.job.index ?? 0);
   }
 
   /** An entry was applied. */
@@ -182,21 +184,21 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
   }
 
   #jobChanged(state: ClusterState, job: BackupJob, changes: readonly ObjectChange[]): void {
-    this.#job(state, job);
+    this.#trackJob(state, job);
     if (!isActive(job)) this.#checkInPlace(state, job, changes);
     if (job.state === 'done') this.#done.add(job.name);
     if (job.state === 'done' && job.type === 'test' && job.schedule !== undefined) this.counts.scheduledTests += 1;
     checkMaintenance(state, job, changes, {
       repository: this.#repository,
       owed: (schedule) => this.#owed(schedule),
-      stateIndex: this.#asked.get(job.name)?.stateIndex ?? 0,
+      stateIndex: this.#jobs.get(job.name)?.stateIndex ?? 0,
       verified: this.#verified,
       booted: this.#booted,
     });
   }
 
   #owed(schedule: string): Kept[] {
-    const own = this.#made.filter(({ job }) => this.#asked.get(job)?.life === this.#lives.get(schedule));
+    const own = this.#made.filter(({ job }) => this.#jobs.get(job)?.life === this.#lives.get(schedule));
     const deleted = own.filter(({ id }) => this.#named.deleted.has(id));
     return own.filter(
       (one) =>
@@ -206,16 +208,16 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
   }
 
   #checkState(state: ClusterState, job: BackupJob, saved: Vm | undefined): void {
-    if (job.type === 'backup' && job.state === 'done' && saved !== undefined && this.#asked.get(job.name)?.needsState)
+    if (job.type === 'backup' && job.state === 'done' && saved !== undefined && this.#jobs.get(job.name)?.needsState)
       checkStateSaved(state, job, saved.uid, this.#repository(job.target ?? ''));
   }
 
-  #job(state: ClusterState, job: BackupJob): void {
+  #trackJob(state: ClusterState, job: BackupJob): void {
     const { name, type, backup } = job;
-    if (!this.#asked.has(name)) {
+    if (!this.#jobs.has(name)) {
       if (job.saved !== undefined) this.#checkVolumes(state, job, state.vm(job.saved.name)?.volumes ?? []);
       const stateIndex = job.source === undefined ? 0 : newestStateIn(this.#repository(job.source));
-      this.#asked.set(name, {
+      this.#jobs.set(name, {
         job,
         life: this.#lives.get(job.schedule ?? ''),
         uids: new Map(),
@@ -227,7 +229,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     }
     const snapshot = state.table('snapshot').get(job.snapshot);
     if (snapshot !== undefined)
-      this.#asked.get(name)?.uids.set(
+      this.#jobs.get(name)?.uids.set(
         snapshot.id,
         snapshot.parts.map(({ uid }) => uid),
       );
@@ -261,7 +263,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
         BACKUP_TOLD,
         `job ${name} says that backup ${shortId(backup ?? '')} is deleted, but it is there`,
       );
-    const [saved, created] = [this.#asked.get(name)?.job.saved, job.creates].map((named) => {
+    const [saved, created] = [this.#jobs.get(name)?.job.saved, job.creates].map((named) => {
       const vm = state.vm(named?.name);
       return vm?.uid === named?.uid && vm?.deleting === false ? vm : undefined;
     });
@@ -287,13 +289,16 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     if (job.state === 'done') this.counts.restoredInPlace += 1;
   }
 
-  /** At the end of a run, a later expiry has mostly removed such data too. */
+  /**
+   * Checks that a finished prune has left no unused data. The end of the run is too late for that, because a later
+   * expiry has usually removed such data.
+   */
   #checkPruned(state: ClusterState, prune: string, target: string): void {
     const open = [...state.table('backup').all()].filter((job) => job.target === target && isActive(job));
     if (state.table('backuptarget').get(target)?.untidy !== undefined || open.some(({ type }) => type === 'prune'))
       return;
     for (const job of this.#repository(target).unused) {
-      if (this.#asked.get(job)?.isLate !== false || this.#isUnfinished(job) || open.some(({ name }) => name === job))
+      if (this.#jobs.get(job)?.isLate !== false || this.#isUnfinished(job) || open.some(({ name }) => name === job))
         continue;
       throw new Violation(
         BACKUP_TOLD,
@@ -304,7 +309,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
 
   /** Whether the log keeps the data of this job for the next backup of its VM. */
   #isUnfinished(name: string): boolean {
-    const { target = '', saved } = this.#asked.get(name)?.job ?? {};
+    const { target = '', saved } = this.#jobs.get(name)?.job ?? {};
     const state = this.#state();
     const vm = [...(state?.vms() ?? [])].find(({ uid }) => uid === saved?.uid);
     if (vm === undefined || !failuresOf(vm).some((one) => one.target === target)) return false;
@@ -320,7 +325,7 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
   }
 
   written(job: string, backup?: Kept): void {
-    const asked = this.#asked.get(job);
+    const asked = this.#jobs.get(job);
     const now = this.#state()?.table('backup').get(job);
     if (asked === undefined) return;
     asked.isLate ||= now === undefined || !isActive(now);
@@ -347,7 +352,10 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     this.long.answered(job, target?.name ?? '', outcome);
   }
 
-  /** Checks may take turns and go on for each other, so a slice counts if the one before it was ever read. */
+  /**
+   * Records that a job has read a slice. One verification job may continue the work of another, so a slice counts if
+   * any job has read the slice before it.
+   */
   verified(job: string, target: string, { done, total }: Slices): void {
     const read = this.#slices.get(target) ?? 0;
     if (done > read + 1) return;
@@ -357,15 +365,19 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     this.counts.targetsVerified += 1;
   }
 
-  /** The backups of one VM in one target by one life of a schedule. */
+  /**
+   * Returns the whole backups in `among` of the VM `vmUid` that have the same target and schedule incarnation as
+   * `backup`.
+   */
   #siblings(backup: Kept, among: Iterable<Kept>, vmUid = backup.vmUid): Kept[] {
-    const life = this.#asked.get(backup.job)?.life;
+    const life = this.#jobs.get(backup.job)?.life;
     return [...among].filter(
       (one) =>
-        one.isWhole && one.vmUid === vmUid && one.target === backup.target && this.#asked.get(one.job)?.life === life,
+        one.isWhole && one.vmUid === vmUid && one.target === backup.target && this.#jobs.get(one.job)?.life === life,
     );
   }
 
+  /** Checks that a job was allowed to delete `backup`. */
   forgotten(job: string, backup: Kept): void {
     const wrong = (why: string) => new Violation(BACKUP_KEPT, `job ${job} deletes ${shortId(backup.id)}, ${why}`);
     if (backup.job === '') throw wrong('which another cluster has stored');
@@ -373,9 +385,9 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     const state = this.#state();
     if (state !== undefined && !backup.isWhole) this.long.forgotten(state, job, backup);
     if (!backup.isWhole || this.#named.deleted.has(backup.id)) return;
-    const life = this.#asked.get(backup.job)?.life;
+    const life = this.#jobs.get(backup.job)?.life;
     if (life === undefined) throw wrong('which a user has asked for');
-    if (life.removedIndex < (this.#asked.get(job)?.job.index ?? 0)) throw wrong('whose schedule was removed');
+    if (life.removedIndex < (this.#jobs.get(job)?.job.index ?? 0)) throw wrong('whose schedule was removed');
     const index = this.indexOf(backup);
     const newer = this.#siblings(backup, this.#made).filter((one) => one !== backup && this.indexOf(one) >= index);
     if (newer.length === 0) throw wrong(`the last one of ${backup.vm} in ${backup.target}`);
@@ -384,14 +396,17 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
     this.counts[backup.original === undefined ? 'backupsExpired' : 'copiesExpired'] += 1;
   }
 
-  /** For a deleted VM, how often its schedule has run after this log index. */
+  /**
+   * For the backup of a deleted VM, returns how often its schedule has run after `index`. Returns 0 if the VM still
+   * exists.
+   */
   #missed(backup: Kept, among: readonly Kept[], index: number): number {
     if ([...(this.#state()?.vms() ?? [])].some(({ uid }) => uid === backup.vmUid)) return 0;
     const later = among.filter((one) => one.vmUid !== backup.vmUid && this.indexOf(one) > index);
     return Math.max(0, ...later.map(({ vmUid }) => this.#siblings(backup, later, vmUid).length));
   }
 
-  /** A user restores a VM by its name, and gets `chosen`. */
+  /** Checks that a restore by VM name has chosen the newest backup. */
   chose(chosen: Stored, repository: Repository): void {
     const own = [...repository.snapshots.values()].filter(
       ({ vm, job, isWhole }) => vm === chosen.vm && job !== '' && isWhole,
@@ -406,17 +421,18 @@ export class BackupRules implements WorldObserver, RepositoryObserver {
   }
 
   /**
-   * What is left over in a repository. A host that has gone on with an ended job may have come after the last prune. And
-   * a backup that a job has read may have been spared by it.
+   * Reports what is left over in a repository: unused data, partial backups, or too many backups. It ignores jobs whose
+   * host kept writing after their end, which may have been after the last prune. It also ignores backups that a job has
+   * read, because expiry may have spared them.
    */
   whyNotTidy({ name, snapshots, unused }: Repository): string | undefined {
-    const isOnTime = (job: string): boolean => this.#asked.get(job)?.isLate === false && !this.#isUnfinished(job);
-    const waster = [...unused].find(isOnTime);
-    if (waster !== undefined) return `${name} still has unused data of job ${waster}`;
+    const isOnTime = (job: string): boolean => this.#jobs.get(job)?.isLate === false && !this.#isUnfinished(job);
+    const leakingJob = [...unused].find(isOnTime);
+    if (leakingJob !== undefined) return `${name} still has unused data of job ${leakingJob}`;
     const own = [...snapshots.values()].filter(({ job, id }) => isOnTime(job) && !this.#named.read.has(id));
     for (const backup of own) {
       if (!backup.isWhole) return `${name} still has a step of job ${backup.job}`;
-      const life = this.#asked.get(backup.job)?.life;
+      const life = this.#jobs.get(backup.job)?.life;
       if (life?.removedIndex !== Number.POSITIVE_INFINITY) continue;
       const schedule = this.#state()?.table('backupschedule').get(backup.schedule);
       if (backup.original !== undefined && schedule?.settings.copyTo !== name) continue;

@@ -1,6 +1,7 @@
 /**
- * S5 for clones and renames. Each volume of a clone comes from the source's volume with its name, and `volume-data.ts`
- * checks the content. A renamed VM keeps all that it has, and no snapshot overlooks its guest under the old name.
+ * Checks S5 for clones and renames. Each volume of a clone comes from the source's volume of the same name, and
+ * `volume-data.ts` checks the content. A renamed VM keeps all that it has, and no snapshot is taken while its guest
+ * still runs under the old name.
  */
 
 import type { Command } from '@n3x/core/machine/command';
@@ -75,7 +76,10 @@ export class CloneRules implements WorldObserver {
     }
   }
 
-  /** A real driver looks for the guest by its name, and pauses none that it does not find. */
+  /**
+   * Checks that no snapshot is taken while the guest runs under its old name. A real driver finds the guest by name, so
+   * it would not pause that guest.
+   */
   snapshot(host: ObservedHost, { type, id }: SnapshotEvent): void {
     const snapshot = type === 'taken' ? this.#view.state()?.table('snapshot').get(id) : undefined;
     if (snapshot === undefined || !isPending(snapshot)) return;

@@ -1,4 +1,4 @@
-/** An apply does what its plan has shown, or nothing. */
+/** Checks `n3xctl apply` for collections: an apply does exactly what its plan has shown, or nothing. */
 import type { PlanRequest, PlanView } from '@n3x/core/api/collection-routes';
 import type { CollectionApply } from '@n3x/core/machine/collection/commands';
 import {
@@ -33,7 +33,8 @@ const PLANS_KEPT = 2_000;
 
 type Objects = ReadonlyMap<string, Declarable>;
 
-interface Shown {
+/** A plan that a user has seen, with the objects as they were at that time. */
+interface ShownPlan {
   readonly request: PlanRequest;
   readonly view: PlanView;
   readonly seen: Objects;
@@ -54,7 +55,7 @@ function keyOf({ request, base, items }: CollectionApply): string {
 /** Compares each apply with the plan that its user has seen. */
 export class CollectionRules {
   readonly counts = { applies: 0, outdatedPlans: 0, appliesTakenBack: 0, pruned: 0, volumesApplied: 0 };
-  readonly #shown = new Map<string, Shown>();
+  readonly #shown = new Map<string, ShownPlan>();
   #before: Objects = new Map();
 
   /** A user has seen this plan for `state`, and sends its command. */
@@ -65,7 +66,10 @@ export class CollectionRules {
     if (this.#shown.size > PLANS_KEPT) this.#shown.delete(oldest);
   }
 
-  /** An entry was applied for the first time on any host, and gave `state`. Objects exist only after the first plan. */
+  /**
+   * An entry was applied for the first time on any host, and resulted in `state`. Entries before the first plan are
+   * skipped, because no objects exist yet.
+   */
   applied({ index, proposal: { command }, result }: AppliedProposal, state: ClusterState): void {
     if (this.#shown.size === 0) return;
     const before = this.#before;
@@ -134,7 +138,7 @@ function checkOwnership({ old, next, isMember, fail }: Change, effect: Effect, r
   if (old !== undefined && isTouched && !isMember && !request.take) fail(APPLY_HARMLESS, 'touches a foreign object');
 }
 
-/** A VM keeps each volume as the same disk of its guest. Gives the number of its new volumes. */
+/** Checks that a VM keeps all its volumes in the same order. Returns the number of its new volumes. */
 function checkVolumes({ old, next, fail }: Change): number {
   if (old?.kind !== 'vm' || next?.kind !== 'vm') return 0;
   const had = vmVolumes(old).map(({ uid }) => uid);

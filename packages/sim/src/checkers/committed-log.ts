@@ -26,7 +26,7 @@ export const COMMITTED_AGREE = rule('S1 state-machine-safety', {
   shows: ['entries', 'applies', 'snapshots', 'writes'],
 });
 
-/** Number of entries after which older ones are forgotten. No log is that long. */
+/** Number of committed entries to remember. No host's log is that long. */
 const KEPT = 25_000;
 const FORGOTTEN_AT_ONCE = 5_000;
 
@@ -76,7 +76,10 @@ export class CommittedLog {
     if (entries.length > 0) this.#compacted.set(host.id, entries);
   }
 
-  /** A host has the state `status` and the log `log`. */
+  /**
+   * Records the entries that `host` now considers committed. If it has just become leader, checks that its log is
+   * complete.
+   */
   settled(host: ObservedHost, status: LoopStatus, log: LogView): void {
     const { role, term, commitIndex } = status;
     if (role === 'leader' && this.#leading.get(host.id) !== term) {

@@ -26,17 +26,25 @@ export const CONVERGENCE = rule('L1 convergence', {
   shows: ['votes', 'entries', 'snapshots', 'reads'],
 });
 
-/** Reasons for which a VM may wait. Without a host chosen by a user it may wait forever. */
+/**
+ * Reasons for which a VM may stay pending. With manual placement, it may wait forever for a user to choose its host.
+ */
 const WAITS: ReadonlySet<string> = new Set(['NoHostFits', 'WaitsForData', 'HostUnavailable', 'Manual']);
 
 /**
  * Virtual time in ms within which a cluster without faults must settle. Includes back-offs of one minute and a build.
  */
 const CONVERGENCE_MS = 150_000;
-/** More time for each host that a rollout finishes meanwhile. Hosts take turns, and so do the VMs of a set. */
+/**
+ * Extra time for each host that a rollout finishes after the faults. Hosts are updated in turn, and so are the VMs of a
+ * set.
+ */
 const TURN_MS = 30_000;
 
-/** Call this when the faults end. Returns the time in ms that the cluster has, as of a later state. */
+/**
+ * Call this when the faults end. Returns a function that gives the time in ms within which the cluster must settle.
+ * That time grows as a rollout finishes hosts.
+ */
 export function timeToSettle(state: () => ClusterState | undefined, moreMs = 0): () => number {
   const turns = () => [...(state()?.table('rollouthost').all() ?? [])].filter(({ step }) => step === 'updated').length;
   const before = turns();
@@ -68,7 +76,7 @@ export function whyNotConverged(world: World, state: ClusterState, restarts: Res
   if (state.table('lock').size > 0)
     return `locks are in use: ${[...state.table('lock').all()].map(({ name }) => name).join(', ')}`;
   return (
-    whyNotSettled(state, living, leader.status) ??
+    whyMembersNotSettled(state, living, leader.status) ??
     whyVmsNotAsAsked(world, state, restarts) ??
     whyVolumesNotAsAsked(state) ??
     whyDrainsNotDone(state, living) ??
@@ -76,7 +84,11 @@ export function whyNotConverged(world: World, state: ClusterState, restarts: Res
   );
 }
 
-function whyNotSettled(state: ClusterState, living: readonly Host[], { confState }: LoopStatus): string | undefined {
+function whyMembersNotSettled(
+  state: ClusterState,
+  living: readonly Host[],
+  { confState }: LoopStatus,
+): string | undefined {
   if (confState.votersOutgoing.length > 0) return 'the configuration is joint';
   for (const host of living) {
     if (!host.reachable) return `${host.name} counts as unreachable`;
@@ -84,6 +96,7 @@ function whyNotSettled(state: ClusterState, living: readonly Host[], { confState
   }
   const mayVote = living.filter((host) => host.settings.role !== 'agent').length;
   const wanted = Math.min(state.cluster?.settings.voters ?? 1, mayVote);
+  // Round down to an odd number of voters.
   const due = wanted - ((wanted + 1) % 2);
   const dead = confState.voters.filter((id) => !living.some((host) => host.id === id));
   if (dead.length > 0) {
@@ -103,7 +116,7 @@ function whyVmsNotAsAsked(world: World, state: ClusterState, restarts: RestartRu
   return undefined;
 }
 
-/** Detached volumes exist exactly once, in the right place, and deleted ones have disappeared. */
+/** Reports a detached volume that is still moving or being deleted, or whose old copy is still on its former host. */
 function whyVolumesNotAsAsked(state: ClusterState): string | undefined {
   for (const { uid, moving, deleting, former, place } of state.table('volume').all()) {
     if (moving !== undefined) return `volume ${uid} is still moving`;
@@ -116,7 +129,10 @@ function whyVolumesNotAsAsked(state: ClusterState): string | undefined {
   return undefined;
 }
 
-/** Every drained host is empty, or its remaining VMs have nowhere to go, or its time is up. */
+/**
+ * Reports an unfinished drain. A drain is finished if its host is empty, its remaining VMs cannot move, or it has
+ * expired.
+ */
 function whyDrainsNotDone(state: ClusterState, living: readonly Host[]): string | undefined {
   for (const host of living) {
     const { drain, name } = host;
@@ -143,7 +159,8 @@ function hasLostOrigin(world: World, state: ClusterState, vm: Vm): boolean {
   );
 }
 
-function whyHasRoom(state: ClusterState, vm: Vm): string | undefined {
+/** Reports a VM that waits for free capacity although its host has enough. */
+function whyNeedNotWaitForRoom(state: ClusterState, vm: Vm): string | undefined {
   const host = state.host(vm.assignment?.hostId);
   if (host === undefined || !hasRoom(vm, host, [...state.vmsOnHost(host.id)])) return undefined;
   return `waits for room, although ${host.name} has it`;
@@ -155,7 +172,7 @@ function whyVmNotAsAsked(world: World, state: ClusterState, vm: Vm, restarts: Re
   const { phase, reason } = vm.status;
   const where = world.hosts.filter((host) => host.driver.running().includes(vm.uid));
   if (vm.power === 'stopped') {
-    // Lost: its host was given up, and nobody has requested it since.
+    // `lost` is fine too: the VM's host was given up, and nobody has asked to start the VM since.
     return (phase === 'stopped' || phase === 'lost') && where.length === 0
       ? undefined
       : `is ${phase} but must be stopped`;
@@ -165,17 +182,17 @@ function whyVmNotAsAsked(world: World, state: ClusterState, vm: Vm, restarts: Re
     const why = whyNeedNotWait(state, vm, living);
     return why === undefined ? undefined : `must run, but is pending although ${why}`;
   }
-  if (reason === NO_ROOM && where.length === 0) return whyHasRoom(state, vm);
+  if (reason === NO_ROOM && where.length === 0) return whyNeedNotWaitForRoom(state, vm);
   if (isHalted(vm)) return where.length === 0 ? restarts.whyNotHalted(vm) : 'is halted but running';
   // A VM that n3x must not touch has the same name on that host. Users must decide about it.
-  const isInTheWay = reason === 'NotManaged' && world.hostById(vm.assignment?.hostId)?.driver.hasOther(vm.name);
-  if (isInTheWay === true && where.length === 0) return undefined;
-  // Users have left its host on a system that runs no guest.
+  const hasNameClash = reason === 'NotManaged' && world.hostById(vm.assignment?.hostId)?.driver.hasOther(vm.name);
+  if (hasNameClash === true && where.length === 0) return undefined;
+  // Users have left its host on a NixOS system on which no guest boots.
   if (world.hostById(vm.assignment?.hostId)?.driver.bootsGuests === false) return undefined;
-  // No host can start it, but it must say so.
+  // No host can restore its data, and the VM correctly reports that.
   if (phase === 'failed' && reason === 'RestoreFailed' && where.length === 0 && hasLostOrigin(world, state, vm))
     return undefined;
-  // The rules of images check whether that is true.
+  // `images.ts` checks whether the image is really missing.
   if (lacksImage(vm) && where.length === 0) return undefined;
   if (phase !== 'running') return `is ${phase} (${reason}) but must run`;
   if (where.length !== 1) return `runs on ${where.length} hosts`;

@@ -1,10 +1,13 @@
-/** What has really happened on the disks of all hosts, in true time: writes of guests, and snapshots. */
+/**
+ * Records what has really happened on the disks of all hosts, in true time: the writes of guests, and snapshots. The
+ * *content* of a volume is a number that stands for its data.
+ */
 import type { ObservedHost, SnapshotEvent, VolumeEvent, WorldObserver } from '../world/observer.ts';
 
 /** A snapshot as its host has taken it. */
 export interface Taken {
   readonly atMs: number;
-  /** Its volumes, by uid. */
+  /** The content of each of its volumes, by uid. */
   readonly contents: ReadonlyMap<string, number>;
 }
 

@@ -37,7 +37,7 @@ export class DataRules {
     return [this.#snapshots, this.#replicas, this.#failovers, this.#clones, this.#view.history];
   }
 
-  /** How often the run has reached what the rules are about. */
+  /** How often the run has reached each situation that the rules check. */
   get counts(): Readonly<Record<string, number>> {
     return {
       ...this.#snapshots.counts,

@@ -1,6 +1,7 @@
 /**
- * L1 for snapshots and replicas. Once faults stop, replicas are fresh, snapshots are with their volumes, and nothing is
- * left over on a disk or in the log.
+ * Checks L1 for snapshots and replicas. Once faults stop, replicas are fresh, snapshots are on the hosts of their
+ * volumes, and nothing is left over on a disk or in the log. Each `why…` function describes what has not settled, or
+ * returns undefined.
  */
 import { activeJobs } from '@n3x/core/machine/backup/queue';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -14,9 +15,9 @@ import type { SimulatedHost } from '../world/simulated-host.ts';
 import { otherHolders, replicasOf, wantsReplicas } from './replicas.ts';
 import { type DataWorld, volumesFor } from './snapshots.ts';
 
-/** Age in ms of a fresh replica or scheduled snapshot. Workloads ask for one every 5 to 8 s. */
+/** Maximum age in ms of a fresh replica or scheduled snapshot. Workloads ask for one every 5 to 8 s. */
 const FRESH_MS = 15_000;
-/** Maximum number of replicas of a VM in the log: the next one, and the newest and its predecessor. */
+/** Maximum number of replicas of a VM in the log: the one in progress, the newest, and its predecessor. */
 const REPLICAS_MAX = 3;
 
 /** A settled cluster, as far as these rules look at it. */
@@ -28,7 +29,7 @@ interface Scene {
   readonly living: ReadonlyMap<number, SimulatedHost>;
 }
 
-function first<T>(items: Iterable<T>, why: (item: T) => string | undefined): string | undefined {
+function firstReason<T>(items: Iterable<T>, why: (item: T) => string | undefined): string | undefined {
   for (const item of items) {
     const reason = why(item);
     if (reason !== undefined) return reason;
@@ -43,21 +44,21 @@ export function whyDataNotSettled(state: ClusterState, { history, hosts }: DataW
   const scene = { state, history, living, snapshots: [...state.table('snapshot').all()] };
   const stored = [...state.table('volume').all()];
   return (
-    first(scene.snapshots, (snapshot) => whySnapshot(scene, snapshot)) ??
-    first(members, (host) => whyDisk(scene, host)) ??
-    first([...[...state.vms()].flatMap(vmVolumes), ...stored], (volume) => whyVolume(scene, volume)) ??
-    first(state.vms(), (vm) => whySchedules(scene, vm) ?? whyReplicas(scene, vm))
+    firstReason(scene.snapshots, (snapshot) => whySnapshotUnsettled(scene, snapshot)) ??
+    firstReason(members, (host) => whyDiskUnsettled(scene, host)) ??
+    firstReason([...[...state.vms()].flatMap(vmVolumes), ...stored], (volume) => whyVolumeUnsettled(scene, volume)) ??
+    firstReason(state.vms(), (vm) => whySchedulesUnsettled(scene, vm) ?? whyReplicasUnsettled(scene, vm))
   );
 }
 
-function canTake(host: Host | undefined): boolean {
+function hasInstantSnapshots(host: Host | undefined): boolean {
   return host !== undefined && poolAbilities(host, DEFAULT_POOL)?.snapshots === 'instant';
 }
 
-function whySnapshot({ state, living }: Scene, snapshot: Snapshot): string | undefined {
+function whySnapshotUnsettled({ state, living }: Scene, snapshot: Snapshot): string | undefined {
   const { id, purpose, holders } = snapshot;
   if (isPending(snapshot)) return `snapshot ${id} is still pending`;
-  // It stays where it was taken, and `backups-settled.ts` judges for how long.
+  // A backup's snapshot stays on the host that took it. `backups-settled.ts` checks for how long.
   if (purpose === 'backup') return undefined;
   const volumes = volumesFor(state, snapshot);
   const isNeeded = (volume: VmVolume | StoredVolume) =>
@@ -83,11 +84,11 @@ function whySnapshot({ state, living }: Scene, snapshot: Snapshot): string | und
   return spare && `${spare.host} still holds snapshot ${id}, but none of its volumes`;
 }
 
-function whyDisk({ state }: Scene, { id: hostId, name, volumes }: SimulatedHost): string | undefined {
+function whyDiskUnsettled({ state }: Scene, { id: hostId, name, volumes }: SimulatedHost): string | undefined {
   const host = state.host(hostId);
   if (host !== undefined && poolFailure(host, DEFAULT_POOL) !== undefined)
     return `the pool of ${name} counts as failed`;
-  return first(volumes.disk.snapshots.keys(), (id) => {
+  return firstReason(volumes.disk.snapshots.keys(), (id) => {
     const known = state.table('snapshot').get(id);
     const isRead = (known?.targets.length ?? 0) > 0 || activeJobs(state).some(({ snapshot }) => snapshot === id);
     if (volumes.disk.snapshots.get(id)?.view?.isReleased === false && !isRead)
@@ -97,7 +98,7 @@ function whyDisk({ state }: Scene, { id: hostId, name, volumes }: SimulatedHost)
   });
 }
 
-function whyVolume(
+function whyVolumeUnsettled(
   { state, living }: Scene,
   { uid, place, origin, sizeMib }: VmVolume | StoredVolume,
 ): string | undefined {
@@ -116,8 +117,8 @@ function isFresh({ history }: Scene, { id }: Snapshot): boolean {
   return history.nowMs() - (history.taken(id)?.atMs ?? Number.NEGATIVE_INFINITY) <= FRESH_MS;
 }
 
-function whySchedules(scene: Scene, vm: Vm): string | undefined {
-  return first(vmVolumes(vm), (volume) => {
+function whySchedulesUnsettled(scene: Scene, vm: Vm): string | undefined {
+  return firstReason(vmVolumes(vm), (volume) => {
     const { uid, protection, place } = volume;
     if (protection?.snapshotSeconds === undefined) return undefined;
     const own = scene.snapshots.filter(
@@ -125,14 +126,14 @@ function whySchedules(scene: Scene, vm: Vm): string | undefined {
     );
     const { last = 1 } = protection.retention ?? DEFAULT_RETENTION;
     if (own.length > last + 1) return `volume ${uid} has ${own.length} scheduled snapshots, and keeps ${last}`;
-    const isDue = vm.status.phase === 'running' && canTake(scene.state.host(place?.hostId));
+    const isDue = vm.status.phase === 'running' && hasInstantSnapshots(scene.state.host(place?.hostId));
     return isDue && !own.some((one) => isFresh(scene, one))
       ? `volume ${uid} has no fresh scheduled snapshot`
       : undefined;
   });
 }
 
-function whyReplicas(scene: Scene, vm: Vm): string | undefined {
+function whyReplicasUnsettled(scene: Scene, vm: Vm): string | undefined {
   const { state, living, history } = scene;
   const { name } = vm;
   const volumes = vmVolumes(vm);
@@ -146,11 +147,11 @@ function whyReplicas(scene: Scene, vm: Vm): string | undefined {
     return all.length > 0 ? `VM ${name} still has replica ${all[0]?.id}, and wants none` : undefined;
   if (all.length > REPLICAS_MAX) return `VM ${name} has ${all.length} replicas in the log`;
   const home = volumes[0]?.place?.hostId ?? 0;
-  if (!living.has(home) || !canTake(state.host(home))) return undefined;
+  if (!living.has(home) || !hasInstantSnapshots(state.host(home))) return undefined;
   if (volumes.some(({ created, origin }) => !created || origin !== undefined) || vm.assignment === null)
     return undefined;
   const others = [...state.hosts()].filter(
-    (host) => host.id !== home && canTake(host) && host.cordonedSinceMs === undefined,
+    (host) => host.id !== home && hasInstantSnapshots(host) && host.cordonedSinceMs === undefined,
   );
   const due = Math.min(others.length, Math.max(...volumes.map(({ protection }) => protection?.replicas ?? 1)));
   const isCurrent = (snapshot: Snapshot) =>

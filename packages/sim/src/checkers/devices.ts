@@ -1,6 +1,7 @@
 /**
- * No hardware is in two processes, and the log gives no VM a device that another's process has. This sees the starts and
- * ends of processes, so a frozen one counts. It knows nothing of former claims.
+ * Checks that no two processes have the same hardware, and that the log gives no VM a device that another VM's process
+ * still has. It watches processes start and end, so a frozen process still holds its devices. It does not use the log's
+ * former claims.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { NamedMapping } from '@n3x/core/model/device/device';
@@ -28,7 +29,7 @@ function hardwareOf(mapping: NamedMapping): string[] {
   return mapping.type === 'pci' ? mapping.functions.map(({ address }) => address) : [mapping.id];
 }
 
-/** The devices that a VM has in the log, each with the id of a host. */
+/** The devices that the log gives a VM on its host and on its migration target, as `DEVICE HOST_ID`. */
 function claimsOf(vm: ObjectChange['before']): string[] {
   if (vm?.kind !== 'vm') return [];
   return claimedDevices(vm.spec).flatMap((name) => [`${name} ${vm.assignment?.hostId}`, `${name} ${moveTargetId(vm)}`]);
@@ -37,8 +38,9 @@ function claimsOf(vm: ObjectChange['before']): string[] {
 /** The rule about devices. */
 export class DeviceRules implements WorldObserver {
   readonly counts = { deviceStarts: 0, devicesHandedOn: 0, devicesFrozen: 0 };
-  /** By host and hardware. */
+  /** The process that holds each piece of hardware, by hardware and host. */
   readonly #holders = new Map<string, Holder>();
+  /** The uid of the VM that last held each piece of hardware. */
   readonly #last = new Map<string, string>();
 
   course(host: ObservedHost, course: VmCourse): void {

@@ -1,4 +1,7 @@
-/** The comparison of states names the hosts whose state the simulator has changed, and no others. */
+/**
+ * Checks the cluster's comparison of its hosts' states. It must name the hosts whose state the simulator has corrupted,
+ * and no others.
+ */
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Cluster } from '@n3x/core/model/cluster/cluster';
@@ -29,19 +32,21 @@ export const RESYNC_DURABLE = rule('resync-durable', {
   shows: ['entries', 'applies'],
 });
 
-/** The record with a planted change. No decision depends on that field, and no command repairs it. */
+/**
+ * Returns the cluster record with a planted corruption. No decision depends on that field, and no command repairs it.
+ */
 export function altered(cluster: Cluster): Cluster {
   return { ...cluster, createdAtMs: -1 };
 }
 
-/** Whether the record has the planted change. */
+/** Whether the record has the planted corruption. */
 export function isAltered(cluster: Cluster | undefined): boolean {
   return cluster?.createdAtMs === -1;
 }
 
 /** Checks every finding of a comparison, in all workloads. */
 export class DivergenceAlarms {
-  /** Hosts that have had the change. A snapshot can spread it, even to a majority. */
+  /** Hosts that have ever had the corruption. A snapshot can spread it, even to a majority. */
   readonly #altered = new Set<NodeId>();
 
   settled({ id, loop }: ObservedHost): void {
@@ -53,7 +58,8 @@ export class DivergenceAlarms {
     const { witnessIds, differingIds, index } = command;
     const wasAltered = (id: NodeId): boolean => this.#altered.has(id);
     const servers = [...state.hosts()].filter(({ settings }) => settings.role !== 'agent').map(({ id }) => id);
-    // Without witnesses, it only says that some of the servers differ.
+    // Witnesses are the hosts whose state counts as the reference. Without any, the finding only says that the servers
+    // disagree.
     const isDispute = witnessIds.length === 0 && (servers.length > 1 ? servers : [...this.#altered]).some(wasAltered);
     const hasSpread = witnessIds.length >= Math.min(2, servers.length) && witnessIds.every(wasAltered);
     const innocent = differingIds.find((id) => !wasAltered(id));

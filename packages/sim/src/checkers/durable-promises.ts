@@ -33,7 +33,10 @@ interface Promised {
   vote: { readonly term: Term; readonly candidate: NodeId };
   /** The last entry that it reported. */
   entry: { readonly index: LogIndex; readonly term: Term };
-  /** Where and in which term it last replaced entries. With a slow disk, an answer about the old ones leaves after that. */
+  /**
+   * The index from which the host last replaced entries, and the term in which it did. With a slow disk, an
+   * acknowledgement of the old entries can leave after that.
+   */
   cut?: { readonly from: LogIndex; readonly term: Term };
 }
 

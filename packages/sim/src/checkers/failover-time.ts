@@ -1,6 +1,6 @@
 /**
- * A VM that has lost its host and has a young replica does not wait. Only seconds with an idle leader count, because
- * nothing else can hold the failover back then. Checked every virtual second.
+ * Checks that a VM fails over promptly when it has lost its host and has a recent replica. The check runs every virtual
+ * second. Only seconds with an idle leader count, because nothing else can delay the failover then.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type Host, hostCapacity } from '@n3x/core/model/host/host';
@@ -20,7 +20,7 @@ export const FAILS_OVER = rule('L1 fails-over', {
 });
 
 /** Number of consecutive checks at which a VM may be found waiting. */
-const LOOKS_MAX = 4;
+const CHECKS_MAX = 4;
 /** The longest wait for a lost host, in multiples of the cluster's setting. */
 const LONGEST_WAITS = 5;
 
@@ -30,7 +30,7 @@ function hasMemory(state: ClusterState, host: Host, vm: Vm): boolean {
 }
 
 /** The name of a host on which the VM could continue automatically; undefined when it must wait. */
-function takerOf(state: ClusterState, vm: Vm, wallMs: number): string | undefined {
+function failoverHostOf(state: ClusterState, vm: Vm, wallMs: number): string | undefined {
   const { maxLossSeconds } = vm.spec;
   if (maxLossSeconds === undefined || vm.assignment !== null || vm.power !== 'running' || vm.deleting) return undefined;
   if (isHostBound(vm)) return undefined;
@@ -41,8 +41,8 @@ function takerOf(state: ClusterState, vm: Vm, wallMs: number): string | undefine
   if (newest === undefined || Math.abs(writtenMs - newest.atMs) >= maxLossSeconds * 1_000) return undefined;
   const { settings, resumedAtMs } = state.cluster ?? {};
   const longestMs = LONGEST_WAITS * (settings?.replicaWaitSeconds ?? 0) * 1_000;
-  const stamps = [vm.leaseEndedAtMs, resumedAtMs, home?.reachableSinceMs];
-  if (stamps.some((atMs) => atMs !== undefined && Math.abs(wallMs - atMs) < longestMs)) return undefined;
+  const waitStartsMs = [vm.leaseEndedAtMs, resumedAtMs, home?.reachableSinceMs];
+  if (waitStartsMs.some((atMs) => atMs !== undefined && Math.abs(wallMs - atMs) < longestMs)) return undefined;
   return otherHolders(state, vm, newest).find(({ hostId, missing }) => {
     const host = state.host(hostId);
     const isMember = host?.membership === 'voter' || host?.membership === 'learner';
@@ -60,23 +60,23 @@ function takerOf(state: ClusterState, vm: Vm, wallMs: number): string | undefine
 
 /** Watches VMs that could continue from a replica. */
 export class FailoverTimes {
-  /** Number of consecutive checks, by term and VM. */
-  #looks = new Map<string, number>();
+  /** Number of consecutive checks that found the VM waiting, by term and VM. */
+  #waitCounts = new Map<string, number>();
 
-  /** Throws the violation that it finds. */
+  /** Runs the check once. Throws a `Violation` if a VM has waited too long. */
   look(leader: SimulatedHost | undefined, views: LogViews): void {
-    const before = this.#looks;
-    this.#looks = new Map();
+    const before = this.#waitCounts;
+    this.#waitCounts = new Map();
     if (leader?.loop === undefined || leader.isStalled) return;
     const { state, status } = leader.loop;
     if (!status.hasQuorum || status.appliedIndex !== views.of(leader).lastIndex) return;
     for (const vm of state.vms()) {
-      const taker = takerOf(state, vm, leader.clock.wallMs);
+      const taker = failoverHostOf(state, vm, leader.clock.wallMs);
       if (taker === undefined) continue;
       const key = `${status.term}/${vm.uid}`;
       const looks = (before.get(key) ?? 0) + 1;
-      this.#looks.set(key, looks);
-      if (looks > LOOKS_MAX)
+      this.#waitCounts.set(key, looks);
+      if (looks > CHECKS_MAX)
         throw new Violation(FAILS_OVER, `VM ${vm.name} waits, although ${taker} has a young replica`);
     }
   }

@@ -1,6 +1,7 @@
 /**
- * S5 for the entry that carries out a failover with data. The VM has really ended, and it gets its newest replica. Unless
- * a user accepts the loss, that replica is within the VM's limit. S9: a loss waits, and is told.
+ * Checks the log entry that fails a VM over to a replica. S5: the VM's process has really ended, and the VM gets its
+ * newest replica. That replica is within the VM's limit of loss, unless a user accepts the loss. S9: a failover that
+ * loses writes first waits for the lost host, and raises a warning.
  */
 
 import type { Proposal } from '@n3x/core/machine/command';
@@ -46,22 +47,22 @@ export const LOSS_TOLD = rule('S9 loss-told', {
 });
 
 /** A replica that some other host has, as the log knows it. */
-export interface Usable {
+export interface UsableReplica {
   readonly id: string;
   /** The wall clock in the entry that asked for it, in ms. */
   readonly askedMs: number;
 }
 
-function isOfUser({ requestId }: Proposal): boolean {
+function isByUser({ requestId }: Proposal): boolean {
   return requestId.includes(SNAPSHOT_USER);
 }
 
-/** The leader cannot accept a loss on behalf of a user. */
+/** Whether a user has accepted the loss of data. The leader cannot accept it on a user's behalf. */
 function isAccepted(proposal: Proposal): boolean {
-  return isOfUser(proposal) && proposal.command.type === 'vmUseReplica' && proposal.command.acceptLoss === true;
+  return isByUser(proposal) && proposal.command.type === 'vmUseReplica' && proposal.command.acceptLoss === true;
 }
 
-/** Judges failovers with data, and counts the requests that a wrong cluster would have carried out. */
+/** Checks failovers with data, and counts the refused requests that a faulty cluster would have carried out. */
 export class FailoverRules implements WorldObserver {
   readonly counts = {
     failoversByThemselves: 0,
@@ -80,8 +81,8 @@ export class FailoverRules implements WorldObserver {
   readonly #running = new Map<string, Set<ObservedHost>>();
   /** The present daemon of each host, and when it started. */
   readonly #starts = new Map<ObservedHost, { readonly loop: object; readonly atMs: number }>();
-  /** The least and the greatest error of any wall clock so far, in ms. */
-  #errors = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY] as [number, number];
+  /** The minimum and maximum error of any wall clock so far, in ms. */
+  #clockErrors = [Number.POSITIVE_INFINITY, Number.NEGATIVE_INFINITY] as [number, number];
 
   /** Without `isLeaseTrusted`, clocks are so wrong that a VM may outlive its lease. */
   constructor(history: DataHistory, isLeaseTrusted: boolean) {
@@ -89,13 +90,13 @@ export class FailoverRules implements WorldObserver {
     this.#isLeaseTrusted = isLeaseTrusted;
   }
 
-  /** Clocks may jump between any two inputs. */
+  /** Records daemon starts and clock errors. It runs after every input, because clocks may jump between any two. */
   settled(host: ObservedHost): void {
     const { loop } = host;
     if (loop !== undefined && this.#starts.get(host)?.loop !== loop)
       this.#starts.set(host, { loop, atMs: this.#history.nowMs() });
     const error = host.clock.wallMs - this.#history.nowMs();
-    this.#errors = [Math.min(this.#errors[0], error), Math.max(this.#errors[1], error)];
+    this.#clockErrors = [Math.min(this.#clockErrors[0], error), Math.max(this.#clockErrors[1], error)];
   }
 
   frozen(host: ObservedHost, uid: string, isFrozen: boolean): void {
@@ -109,7 +110,7 @@ export class FailoverRules implements WorldObserver {
   }
 
   /** The VM `before` has become `vm` by a failover. `replicas` are its replicas before that, the newest first. */
-  failedOver(state: ClusterState, before: Vm, vm: Vm, replicas: readonly Usable[], proposal: Proposal): void {
+  failedOver(state: ClusterState, before: Vm, vm: Vm, replicas: readonly UsableReplica[], proposal: Proposal): void {
     const used = new Set(vmVolumes(vm).map(({ origin }) => (origin?.type === 'snapshot' ? origin.snapshot : 'none')));
     const [newest] = replicas;
     if (newest === undefined || used.size > 1 || !used.has(newest.id)) {
@@ -120,20 +121,21 @@ export class FailoverRules implements WorldObserver {
     if (old !== undefined && this.#isLeaseTrusted) {
       throw new Violation(REPLICA_FENCED, `VM ${vm.name} fails over to ${newest.id}, but still runs on ${old.name}`);
     }
-    const excess = this.#excess(before, newest, proposal);
+    const excess = this.#whyBeyondLimit(before, newest, proposal);
     if (excess !== undefined) throw new Violation(REPLICA_LOSS, `VM ${vm.name} fails over to ${newest.id}, ${excess}`);
     const home = state.host(vmVolumes(before)[0]?.place?.hostId);
     if (home?.shutdownIndex !== undefined && !isAccepted(proposal) && this.#lacksWrites(before, newest)) {
       throw new Violation(PLANNED_WORK, `VM ${vm.name} loses its last writes to an orderly shutdown of ${home.name}`);
     }
     if (this.#lacksWrites(before, newest) && inForce(state, 8)) this.#judgeLoss(state, before, proposal);
-    this.counts[isOfUser(proposal) ? 'failoversByHand' : 'failoversByThemselves'] += 1;
+    this.counts[isByUser(proposal) ? 'failoversByHand' : 'failoversByThemselves'] += 1;
     if (vmVolumes(before).some(({ line }) => line !== undefined)) this.counts.failoversInARow += 1;
     if (before.assignment !== null && before.power === 'stopped' && home?.reachable === false)
       this.counts.failoversAfterStop += 1;
     if (replicas.length > 1) this.counts.failoversAmongSeveral += 1;
   }
 
+  /** Checks S9 for a failover that loses writes: it raises a warning, and has waited long enough for the lost host. */
   #judgeLoss(state: ClusterState, vm: Vm, proposal: Proposal): void {
     const volumes = vmVolumes(vm);
     const isKept = volumes.some(({ uid }) => state.table('volume').get(uid)?.replaced !== undefined);
@@ -142,52 +144,61 @@ export class FailoverRules implements WorldObserver {
     const home = state.host(volumes[0]?.place?.hostId);
     const isGivenUp = home === undefined || home.drain !== undefined || home.membership === 'leaving';
     const waitMs = (state.cluster?.settings.replicaWaitSeconds ?? 0) * 1_000;
-    if (isOfUser(proposal) || isGivenUp || waitMs === 0 || !this.#isLeaseTrusted) return;
-    const [leastError, mostError] = this.#errors;
+    if (isByUser(proposal) || isGivenUp || waitMs === 0 || !this.#isLeaseTrusted) return;
+    const [leastError, mostError] = this.#clockErrors;
     const nowMs = this.#history.nowMs() + (mostError - leastError);
     const writtenMs = Math.max(...volumes.map(({ uid }) => this.#history.newest(uid)?.atMs ?? 0));
     const starts = [...this.#starts].flatMap(([{ id }, { atMs }]) => (id === home.id ? [] : atMs));
     const startMs = Math.min(...starts);
-    // All others have started together since, as after a power cut.
+    // All other daemons have started together since the last write, as after a power cut.
     const hadOutage = startMs > writtenMs && Math.max(...starts) - startMs < 500;
     const isEarly = nowMs - writtenMs < waitMs || (hadOutage && nowMs - startMs < 2 * waitMs);
     if (isEarly) throw new Violation(LOSS_WAITS, `VM ${vm.name} loses writes before ${home.name} could come back`);
     this.counts.patientFailovers += 1;
   }
 
-  /** A request to use the replica `named` was refused. It counts if the VM's host is away, and one rule forbids it. */
-  refused(state: ClusterState, vm: Vm, named: string, replicas: readonly Usable[], proposal: Proposal): void {
+  /**
+   * Counts a refused request to use the replica `named`, if the VM's host is unreachable and exactly one rule forbids
+   * the request.
+   */
+  refused(state: ClusterState, vm: Vm, named: string, replicas: readonly UsableReplica[], proposal: Proposal): void {
     const replica = replicas.find(({ id }) => id === named);
     if (replica === undefined || state.host(vmVolumes(vm)[0]?.place?.hostId)?.reachable === true) return;
     const runs = this.#runsOn(state, vm) !== undefined;
     const isOlder = replica !== replicas[0];
-    const isBeyond = this.#excess(vm, replica, proposal) !== undefined;
+    const isBeyond = this.#whyBeyondLimit(vm, replica, proposal) !== undefined;
     if (runs && !isOlder && !isBeyond) this.counts.refusedWhileRunning += 1;
     if (vm.assignment !== null) return;
     if (isOlder && !isBeyond) this.counts.refusedOlderReplica += 1;
     if (isBeyond && !isOlder) this.counts.refusedBeyondLimit += 1;
   }
 
-  /** A member on which the VM has a process. The user who removes a host answers for the VMs on it. */
+  /**
+   * Returns a member on which the VM has a process. Removed hosts do not count: the user who removes a host is
+   * responsible for the VMs on it.
+   */
   #runsOn(state: ClusterState, { uid }: Vm): ObservedHost | undefined {
     return [...(this.#running.get(uid) ?? [])].find(({ id }) => state.host(id) !== undefined);
   }
 
-  #lacksWrites(vm: Vm, { id }: Usable): boolean {
+  #lacksWrites(vm: Vm, { id }: UsableReplica): boolean {
     const takenMs = this.#history.taken(id)?.atMs ?? 0;
     return vmVolumes(vm).some(({ uid }) => (this.#history.newest(uid)?.atMs ?? 0) > takenMs);
   }
 
-  /** Why the VM would lose more than it may with this replica, as text; undefined when it would not. */
-  #excess(vm: Vm, { id, askedMs }: Usable, proposal: Proposal): string | undefined {
+  /**
+   * Describes how this replica exceeds the VM's limit of loss. Returns undefined if it does not, or if a user has
+   * accepted the loss.
+   */
+  #whyBeyondLimit(vm: Vm, { id, askedMs }: UsableReplica, proposal: Proposal): string | undefined {
     const takenMs = this.#history.taken(id)?.atMs ?? 0;
     const writtenMs = Math.max(...vmVolumes(vm).map(({ uid }) => this.#history.newest(uid)?.atMs ?? 0));
     if (isAccepted(proposal) || writtenMs <= takenMs) return undefined;
-    // The cluster can judge only by its wall clocks, so each doubt about the true age counts for it.
-    const [leastError, mostError] = this.#errors;
+    // The cluster can judge only by its wall clocks, so use the lowest age that their errors allow.
+    const [leastError, mostError] = this.#clockErrors;
     const endedMs = Math.min(proposal.atMs, vm.leaseEndedAtMs ?? proposal.atMs);
     const trueMs = Math.max(endedMs - mostError, writtenMs - (mostError - leastError)) - takenMs;
-    // However wrong the clocks are, it must heed the age that they show.
+    // However wrong the clocks are, the cluster must respect the age that they show.
     const ageMs = Math.max(trueMs, endedMs - askedMs);
     const limit = vm.spec.maxLossSeconds ?? 0;
     if (ageMs <= limit * 1_000 + 1) return undefined;

@@ -1,4 +1,7 @@
-/** The guests of a follow: what the log asks of them, and what their processes really run. */
+/**
+ * Compares what the log asks of a follow's guests with what their processes really run. Here a *guest* is a VM or a
+ * set, and an *edition* names one build of it, such as `edition-7`.
+ */
 import { isAvailable, setProgress } from '@n3x/core/machine/set/progress';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ClusterObject } from '@n3x/core/model/object';
@@ -8,16 +11,19 @@ import { editionIn } from '../world/simulated-branch.ts';
 import type { World } from '../world/world.ts';
 
 /** What the log asks of a VM or set. */
-export interface Asked {
+export interface DesiredGuest {
   readonly edition: string | undefined;
   readonly tag: string | undefined;
   readonly runs: boolean;
-  /** Only a set has it. */
+  /** The number of VMs. Undefined unless the guest is a set. */
   readonly replicas?: number;
 }
 
-/** Undefined for an object that is no guest of a commit, or is being deleted. */
-export function askedOf(object: ClusterObject | null | undefined): Asked | undefined {
+/**
+ * Returns what the log asks of a VM or set. Undefined for a member of a set, for other kinds of object, and during a
+ * deletion.
+ */
+export function desiredOf(object: ClusterObject | null | undefined): DesiredGuest | undefined {
   if ((object?.kind !== 'vm' && object?.kind !== 'vmset') || object.deleting || 'memberOf' in object) return undefined;
   const spec =
     object.kind === 'vm' ? object.spec : object.revisions.find(({ number }) => number === object.current)?.template;
@@ -30,8 +36,8 @@ export function askedOf(object: ClusterObject | null | undefined): Asked | undef
 }
 
 /** What the log asks of the guest with this name. */
-export function askedIn(state: ClusterState, name: string): Asked | undefined {
-  return askedOf(state.vm(name) ?? state.table('vmset').get(name));
+export function desiredIn(state: ClusterState, name: string): DesiredGuest | undefined {
+  return desiredOf(state.vm(name) ?? state.table('vmset').get(name));
 }
 
 /** Whether a guest should run, and is not ready in the log. */
@@ -41,28 +47,28 @@ export function isDown(state: ClusterState, object: ClusterObject | null | undef
 }
 
 /** The name of a VM, or the names of a set's members. */
-export function vmNames(name: string, { replicas }: Asked): string[] {
+export function vmNames(name: string, { replicas }: DesiredGuest): string[] {
   return replicas === undefined ? [name] : Array.from({ length: replicas }, (_, ordinal) => `${name}-${ordinal}`);
 }
 
-/** Looks at the processes on the machines. */
+/** Tracks which editions the guest processes on the simulated hosts run, and which have been ready. */
 export class Processes {
   readonly #world: () => World;
-  /** The editions with which a process that has ended was ready, each after the name of its VM. */
+  /** `VM/EDITION` for each ended process that had been ready or had exited cleanly. */
   readonly #proven = new Set<string>();
 
   constructor(world: () => World) {
     this.#world = world;
   }
 
-  #on(hostId: number | undefined): MicroVm[] {
+  #processesOn(hostId: number | undefined): MicroVm[] {
     const all = [...(this.#world().hostById(hostId)?.driver.vms.values() ?? [])];
     return all.filter(({ process }) => process !== undefined);
   }
 
   /** Call this before a process ends. A guest that powers itself off has done its work. */
   ending({ id }: ObservedHost, uid: string, course?: VmCourse): void {
-    const guest = this.#on(id).find((one) => one.uid === uid);
+    const guest = this.#processesOn(id).find((one) => one.uid === uid);
     const isDone = course?.type === 'ended' && course.code === 0;
     if (guest !== undefined && (guest.ready || isDone))
       this.#proven.add(`${guest.name}/${editionIn(guest.bootedRunner)}`);
@@ -71,13 +77,16 @@ export class Processes {
   /** Whether a guest is or was ready with this edition. */
   wasReady(name: string, edition: string | undefined): boolean {
     const isReady = (one: MicroVm) => one.name === name && one.ready && editionIn(one.bootedRunner) === edition;
-    return this.#proven.has(`${name}/${edition}`) || this.#world().hosts.some(({ id }) => this.#on(id).some(isReady));
+    return (
+      this.#proven.has(`${name}/${edition}`) ||
+      this.#world().hosts.some(({ id }) => this.#processesOn(id).some(isReady))
+    );
   }
 
   /** The edition that a VM executes on its own host. Undefined when it executes nothing there. */
   running(state: ClusterState, name: string): string | undefined {
     const vm = state.vm(name);
-    const guest = this.#on(vm?.assignment?.hostId).find(({ uid, frozen }) => uid === vm?.uid && !frozen);
+    const guest = this.#processesOn(vm?.assignment?.hostId).find(({ uid, frozen }) => uid === vm?.uid && !frozen);
     return guest && editionIn(guest.bootedRunner);
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Judges a follow by the branch, by the requests of users, and by what happens to hosts and guests. Of the follow's own
- * record it reads only what users are told of a commit that has ended, and compares that with the machines.
+ * Checks a follow against the Git branch, the requests of users, and what happens to hosts and guests. It compares the
+ * outcome that the follow reports for each commit with the simulated machines. A *guest* is a VM or a set, and an
+ * *edition* names one build of it. Each `#need…` method throws a `Violation` unless its condition holds.
  */
 import { same } from '@n3x/core/machine/state/difference';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -25,7 +26,7 @@ import {
   FOLLOW_TURNS,
   FOLLOW_WINDOW,
 } from './follow-rules.ts';
-import { type Asked, askedIn, askedOf, isDown, Processes, vmNames } from './followed-guests.ts';
+import { type DesiredGuest, desiredIn, desiredOf, isDown, Processes, vmNames } from './followed-guests.ts';
 import type { AppliedProposal } from './reference-machine.ts';
 
 /** The daily window of the simulated follow, in hours of UTC. It includes midnight. */
@@ -37,26 +38,27 @@ export function isInWindow(wallMs: number): boolean {
   return hour >= WINDOW.fromHour || hour < WINDOW.untilHour;
 }
 
-/** One try of a commit, from its first effect until its outcome. */
+/** One attempt to deploy a commit, from its first effect until its outcome. */
 interface Attempt {
   readonly commit: Commit;
   /** The guests and hosts that it has changed, with what they had before. */
-  readonly guests: Map<string, Asked | undefined>;
+  readonly guests: Map<string, DesiredGuest | undefined>;
   readonly systems: Map<string, string>;
   /** The VMs that must have been ready before its next step, with their guest's name and edition. */
   awaited: { readonly guest: string; readonly vm: string; readonly edition: string | undefined }[];
-  /** The guests of its last step forwards. */
+  /** The guests that its last forward step changed. */
   last: readonly string[];
+  /** Whether it has begun to roll back. */
   goesBack: boolean;
-  /** Set if its commit has ended before. */
+  /** Set if the commit has ended before, and now only updates the guests that it left behind. */
   catchesUp?: true;
 }
 
 /** What one entry does to one guest. */
 interface Effect {
   readonly name: string;
-  readonly old: Asked | undefined;
-  readonly next: Asked | undefined;
+  readonly old: DesiredGuest | undefined;
+  readonly next: DesiredGuest | undefined;
   readonly wasDown: boolean;
 }
 
@@ -68,13 +70,16 @@ function deletes({ old, next }: Effect): boolean {
   return next === undefined || (next.replicas ?? 0) < (old?.replicas ?? 0);
 }
 
-/** The way back stops a new guest, and leaves a set grown. */
-function isBack(now: Asked | undefined, before: Asked | undefined): boolean {
+/**
+ * Whether a guest is rolled back to `before`. A rollback stops a new guest instead of deleting it, and does not shrink
+ * a set.
+ */
+function isRolledBack(now: DesiredGuest | undefined, before: DesiredGuest | undefined): boolean {
   if (now === undefined || before === undefined) return now?.runs === false;
   return same({ ...now, replicas: 0 }, { ...before, replicas: 0 }) && (now.replicas ?? 0) >= (before.replicas ?? 0);
 }
 
-function isDeclared(now: Asked | undefined, { guests }: Commit, name: string): boolean {
+function isDeclared(now: DesiredGuest | undefined, { guests }: Commit, name: string): boolean {
   const declared = guests.get(name);
   if (now === undefined || declared === undefined) return now === declared;
   const hasPower = declared.power === undefined || now.runs === (declared.power === 'running');
@@ -89,7 +94,7 @@ function newAttempt(commit: Commit): Attempt {
   return { commit, guests: new Map(), systems: new Map(), awaited: [], last: [], goesBack: false };
 }
 
-/** Whether the machine with this id has a root for this edition of a VM. */
+/** Whether the host with this id has a garbage collector root for this edition of a VM. */
 type HasBuilt = (hostId: number, vm: string, edition: string | undefined) => boolean;
 
 /** Checks the only follow of a cluster. */
@@ -113,8 +118,8 @@ export class FollowRules implements WorldObserver {
   readonly #isCalm: boolean;
   readonly #processes: Processes;
   readonly #hasBuilt: HasBuilt;
-  /** Whether a failure must take back the whole commit. */
-  #takesAllBack = false;
+  /** Whether a failure must roll back the whole commit. */
+  #rollsAllBack = false;
   /** The guests that were down before their last step, or whose host has gone away during it. */
   readonly #spared = new Set<string>();
   /** The uids of the VMs that had a host, and should run there, when the present commit was planned. */
@@ -122,22 +127,25 @@ export class FollowRules implements WorldObserver {
   #attempt: Attempt | undefined;
   /** The last commit that was acted on. */
   #last: Commit | undefined;
-  /** The position of the head among all heads, when the last commit ended. */
+  /** The position in the branch's history of heads when the last commit ended. No earlier head may begin. */
   #headAt = 0;
   #isPaused = false;
-  /** How the commits have ended for which no user has asked for another try since. */
-  readonly #spent = new Map<Commit, Outcome['result']>();
+  /** The results of the commits that have ended since a user last resumed the follow. */
+  readonly #endedCommits = new Map<Commit, Outcome['result']>();
   /** One entry for each approval that is not used up, and for each time that a deployed commit was deployed again. */
   readonly #approvals: Commit[] = [];
   readonly #repeats: Commit[] = [];
-  /** The guests and hosts that others have changed since the last commit ended, or since its own step. */
-  readonly #touched = new Set<string>();
-  /** The rollouts that users have taken back. */
+  /**
+   * The guests and hosts that something other than the follow has changed, since the last commit ended or since the
+   * follow's step for that guest.
+   */
+  readonly #changedByOthers = new Set<string>();
+  /** The rollouts that users have rolled back. */
   readonly #takenBack = new Set<string>();
-  /** The changes of systems that were judged, by token. */
+  /** The system switches that the log has ordered, by token. */
   readonly #turns = new Map<number, RolloutHost>();
 
-  /** With `isCalm`, no fault can keep anything from going back. */
+  /** `isCalm` means that the run has no faults that could prevent a rollback. */
   constructor(
     world: () => World,
     state: () => ClusterState | undefined,
@@ -172,31 +180,32 @@ export class FollowRules implements WorldObserver {
     const state = this.#state();
     if (state === undefined || applied?.result.index !== applied?.index || applied === undefined) return;
     const { by, atMs } = applied.proposal;
-    if (applied.result.ok) this.#asked(state, applied);
+    if (applied.result.ok) this.#trackUserCommand(state, applied);
     else if (by?.commit !== undefined) this.counts.lateRequests++;
     const effects = changes
       .map(({ name, before, object }) => ({
         name,
-        old: askedOf(before),
-        next: askedOf(object),
+        old: desiredOf(before),
+        next: desiredOf(object),
         wasDown: isDown(state, before),
       }))
       .filter(({ old, next }) => !same(old, next));
     if (by?.commit !== undefined && effects.length > 0)
       this.#step(state, this.#branch.commit(by.commit), effects, atMs);
-    // A guest that rolls back from a commit by itself is the follow's business.
-    else for (const { name } of effects) if (by || !this.#attempt?.guests.has(name)) this.#touched.add(name);
+    // A guest's automatic rollback from a commit is part of the follow, so it does not count as outside interference.
+    else for (const { name } of effects) if (by || !this.#attempt?.guests.has(name)) this.#changedByOthers.add(name);
     for (const { before, object } of changes) {
-      if (object?.kind === 'rollouthost' && before?.kind === object.kind) this.#turn(state, before, object, atMs);
-      if (object?.kind === 'follow' && before?.kind === object.kind) this.#moved(state, before, object);
+      if (object?.kind === 'rollouthost' && before?.kind === object.kind)
+        this.#checkHostTurn(state, before, object, atMs);
+      if (object?.kind === 'follow' && before?.kind === object.kind) this.#followChanged(state, before, object);
     }
     for (const { guest, vm } of this.#attempt?.awaited ?? [])
       if (state.host(state.vm(vm)?.assignment?.hostId)?.reachable === false) this.#spared.add(guest);
   }
 
-  #moved(state: ClusterState, before: Follow, follow: Follow): void {
+  #followChanged(state: ClusterState, before: Follow, follow: Follow): void {
     const { change, outcomes, settings } = follow;
-    this.#takesAllBack = settings.rollback !== 'failed';
+    this.#rollsAllBack = settings.rollback !== 'failed';
     const isNew =
       change !== undefined &&
       (change.commit !== before.change?.commit || !change.catchesUp !== !before.change.catchesUp);
@@ -218,23 +227,26 @@ export class FollowRules implements WorldObserver {
     if (!change.catchesUp) return;
     const commit = this.#branch.commit(change.commit);
     if (commit !== this.#last) fail(FOLLOW_ORDER, commit, 'catches up, although a later one has begun');
-    const stranger = declared.find((name) => !this.#spared.has(name));
-    if (stranger !== undefined) fail(FOLLOW_ONCE, commit, `changes ${stranger} again, which it has not left behind`);
+    const unexpected = declared.find((name) => !this.#spared.has(name));
+    if (unexpected !== undefined)
+      fail(FOLLOW_ONCE, commit, `changes ${unexpected} again, which it has not left behind`);
     this.#attempt = { ...newAttempt(commit), catchesUp: true };
     this.counts.catchUps++;
   }
 
-  #asked(state: ClusterState, { proposal: { command } }: AppliedProposal): void {
+  #trackUserCommand(state: ClusterState, { proposal: { command } }: AppliedProposal): void {
     if (command.type === 'followPause' || command.type === 'followResume')
       this.#isPaused = command.type === 'followPause';
-    if (command.type === 'followResume') this.#spent.clear();
+    if (command.type === 'followResume') this.#endedCommits.clear();
     if (command.type === 'followApprove') this.#approvals.push(this.#branch.commit(command.commit));
     if (command.type !== 'rolloutSet' || command.back !== true) return;
     this.#takenBack.add(command.name);
-    for (const { name } of state.hosts()) this.#touched.add(name);
+    for (const { name } of state.hosts()) this.#changedByOthers.add(name);
   }
 
-  /** The attempt that an effect belongs to. Judges the commit at its first one. */
+  /**
+   * Returns the attempt that an effect of `commit` belongs to. At the commit's first effect, checks that it may begin.
+   */
   #attemptOf(commit: Commit): Attempt {
     if (this.#attempt?.commit === commit) return this.#attempt;
     const { heads } = this.#branch;
@@ -245,19 +257,20 @@ export class FollowRules implements WorldObserver {
       if (!this.#approvals.includes(commit)) fail(FOLLOW_TRUSTED, commit, 'has rewritten the history');
       // It needs another approval for its deletions.
       this.#approvals.splice(this.#approvals.indexOf(commit), 1);
-    } else if (this.#spent.has(commit)) {
+    } else if (this.#endedCommits.has(commit)) {
       // A push that brings a deployed commit back asks for that commit.
       const times = (list: readonly Commit[]) => list.filter((one) => one === commit).length;
       this.#repeats.push(commit);
-      if (this.#spent.get(commit) !== 'deployed' || times(this.#repeats) >= times(heads))
-        fail(FOLLOW_ONCE, commit, `was ${this.#spent.get(commit)}, and begins again`);
+      if (this.#endedCommits.get(commit) !== 'deployed' || times(this.#repeats) >= times(heads))
+        fail(FOLLOW_ONCE, commit, `was ${this.#endedCommits.get(commit)}, and begins again`);
     }
     this.#last = commit;
     this.#attempt = newAttempt(commit);
     return this.#attempt;
   }
 
-  #turn(state: ClusterState, before: RolloutHost, one: RolloutHost, atMs: number): void {
+  /** Checks a host that begins to drain or to switch its system in a rollout. */
+  #checkHostTurn(state: ClusterState, before: RolloutHost, one: RolloutHost, atMs: number): void {
     const { host, hostId, step, to = '', way, token } = one;
     // A turn that was interrupted has changed nothing.
     if (step === 'building' && isTaken(before)) this.#attempt?.systems.delete(host);
@@ -282,39 +295,44 @@ export class FollowRules implements WorldObserver {
     attempt.systems.set(host, this.#world().hostById(hostId)?.system.systems.running ?? '');
   }
 
-  /** Without faults, only a system on which no guest boots, or a guest without a good build, takes a healthy host back. */
+  /**
+   * Checks that rolling back a healthy host is justified. Without faults, that needs a system on which no guest boots,
+   * or a guest without a good previous build.
+   */
   #needBlamedHosts({ commit, guests, last, systems }: Attempt, host: string): void {
     const running = this.#world().hosts.map(({ system }) => system.systems.running);
     const hasBadSystem = [...running, ...systems.values(), ...commit.systems.values()].some((one) =>
       one.includes(KERNELS.noGuests),
     );
     const hasNoWayBack = last.some((name) => guests.get(name) === undefined || this.#isBroken(name, guests.get(name)));
-    if (this.#takesAllBack || !this.#isCalm || hasBadSystem || hasNoWayBack || this.#touched.size > 0) return;
+    if (this.#rollsAllBack || !this.#isCalm || hasBadSystem || hasNoWayBack || this.#changedByOthers.size > 0) return;
     fail(FOLLOW_BLAME, commit, `takes ${host} back, although the previous builds work there`);
   }
 
-  #isBroken(name: string, asked: Asked | undefined): boolean {
+  #isBroken(name: string, asked: DesiredGuest | undefined): boolean {
     const declared = this.#branch.heads.map(({ guests }) => guests.get(name));
     return declared.some((one) => one?.flaw !== undefined && one.edition === asked?.edition);
   }
 
+  /** Checks that the host of a running guest has built the new edition before the guest changes to it. */
   #needBuilt(state: ClusterState, commit: Commit, { name, old, next, wasDown }: Effect): void {
     if (wasDown || old?.runs !== true || next?.runs !== true || old.edition === next.edition) return;
-    for (const vm of this.#touched.has(name) ? [] : vmNames(name, next).flatMap((one) => state.vm(one) ?? [])) {
+    for (const vm of this.#changedByOthers.has(name) ? [] : vmNames(name, next).flatMap((one) => state.vm(one) ?? [])) {
       if (!this.#placed.has(vm.uid) || this.#hasBuilt(vm.assignment?.hostId ?? 0, vm.name, next.edition)) continue;
       fail(FOLLOW_BUILT, commit, `changes ${vm.name}, whose host does not have ${next.edition}`);
     }
   }
 
+  /** Checks one entry that changes guests for `commit`, forwards or as a rollback. */
   #step(state: ClusterState, commit: Commit, effects: readonly Effect[], atMs: number): void {
     const attempt = this.#attemptOf(commit);
     const names = (some: readonly Effect[]) => some.map(({ name }) => name).join(', ');
     if (this.#isPaused) fail(FOLLOW_PAUSE, commit, `changes ${names(effects)} during a pause`);
     const { back = [], on = [] } = Object.groupBy(effects, ({ name }) => (attempt.guests.has(name) ? 'back' : 'on'));
     for (const one of back) {
-      if (!isBack(one.next, attempt.guests.get(one.name))) fail(FOLLOW_ONCE, commit, `changes ${one.name} again`);
+      if (!isRolledBack(one.next, attempt.guests.get(one.name))) fail(FOLLOW_ONCE, commit, `changes ${one.name} again`);
       if (deletes(one)) fail(FOLLOW_APPROVAL, commit, `shrinks ${one.name} on its way back`);
-      if (!this.#takesAllBack && !attempt.last.includes(one.name))
+      if (!this.#rollsAllBack && !attempt.last.includes(one.name))
         fail(FOLLOW_BLAME, commit, `takes ${one.name} back, which had passed its step`);
       attempt.goesBack = true;
     }
@@ -337,8 +355,8 @@ export class FollowRules implements WorldObserver {
       this.#needBuilt(state, commit, effect);
       if (!isDeclared(next, commit, name)) fail(FOLLOW_TRUTH, commit, `does not declare what it makes of ${name}`);
       attempt.guests.set(name, old);
-      this.#touched.delete(name);
-      // A change of its labels does not end what an earlier commit has left open.
+      this.#changedByOthers.delete(name);
+      // A change of labels alone does not update a guest that an earlier commit has left behind.
       if (wasDown) this.#spared.add(name);
       else if (old?.edition !== next?.edition) this.#spared.delete(name);
       this.counts.guestsSpared += Number(wasDown);
@@ -349,25 +367,33 @@ export class FollowRules implements WorldObserver {
     }
   }
 
+  /** Checks that the VMs which the previous step started have been ready. */
   #needReady(attempt: Attempt): void {
     for (const { guest, vm, edition } of attempt.awaited.splice(0)) {
-      if (this.#touched.has(guest) || this.#spared.has(guest) || this.#processes.wasReady(vm, edition)) continue;
+      if (this.#changedByOthers.has(guest) || this.#spared.has(guest) || this.#processes.wasReady(vm, edition))
+        continue;
       fail(FOLLOW_TURNS, attempt.commit, `goes on, although ${vm} was never ready with ${edition}`);
     }
   }
 
-  /** The machine of a member, with its part in the newest rollout of a commit. Undefined if users have interfered. */
+  /**
+   * Returns the systems of a member, and its record in the newest rollout of a commit. Undefined if the host is gone,
+   * or if users have interfered.
+   */
   #partOf(state: ClusterState, { id }: Commit, name: string) {
     const host = state.hostByName(name);
     const machine = this.#world().hostById(host?.id);
     const isMember = host?.membership === 'voter' || host?.membership === 'learner';
-    if (!isMember || machine?.isRetired !== false || this.#touched.has(name)) return undefined;
+    if (!isMember || machine?.isRetired !== false || this.#changedByOthers.has(name)) return undefined;
     const rollouts = [...state.table('rollout').all()].filter(({ spec }) => spec.flake?.endsWith(id));
     const newest = rollouts.sort((a, b) => a.createdIndex - b.createdIndex).at(-1);
     return { ...machine.system.systems, record: state.table('rollouthost').get(`${newest?.name}.${host.id}`) };
   }
 
-  /** Returns whether a host was left out, because it was away. */
+  /**
+   * Checks that each host runs the commit's system, or was skipped because it was away. Returns whether any host was
+   * skipped.
+   */
   #needHosts(state: ClusterState, commit: Commit, rule: string): boolean {
     let isLeftOut = false;
     for (const [name, system] of commit.systems) {
@@ -379,7 +405,10 @@ export class FollowRules implements WorldObserver {
     return isLeftOut;
   }
 
-  /** What a replaced commit has changed stays. So it must neither have failed, nor have a guest on trial. */
+  /**
+   * Checks a commit that a newer one replaces. Its changes stay, so it must not have failed, and none of its guests may
+   * still be waiting to become ready.
+   */
   #replaced(state: ClusterState, { change }: Follow): void {
     if (change === undefined || change.phase === 'planned') return;
     const attempt = this.#attemptOf(this.#branch.commit(change.commit));
@@ -388,35 +417,36 @@ export class FollowRules implements WorldObserver {
     this.#headAt = heads.indexOf(commit, this.#headAt) + 1;
     if (this.#headAt === heads.length) fail(FOLLOW_ORDER, commit, 'is replaced, although it is still the head');
     if (attempt.goesBack || change.failure !== undefined) fail(FOLLOW_BACK, commit, 'is replaced on its way back');
-    // A guest that cannot start is not on trial.
+    // A guest that cannot start is not waited for.
     attempt.awaited = attempt.awaited.filter(({ vm, edition }) => this.#processes.running(state, vm) === edition);
     this.#needReady(attempt);
-    this.#spent.set(commit, 'replaced');
+    this.#endedCommits.set(commit, 'replaced');
     this.#attempt = undefined;
     this.counts.commitsCutShort++;
   }
 
   #ended(state: ClusterState, { commit: id, result, message }: Outcome, before: Follow): void {
     const commit = this.#branch.commit(id);
-    const saysLeft = before.change?.leftover !== undefined;
-    const hasHostsBack = this.#takesAllBack || before.change?.takesBack === 'hosts';
-    if (result === 'deployed') this.#deployed(state, this.#attemptOf(commit), saysLeft, message !== '');
-    else if (result === 'returned') this.#returned(state, this.#attemptOf(commit), saysLeft, hasHostsBack);
+    const reportsLeftover = before.change?.leftover !== undefined;
+    const hasHostsBack = this.#rollsAllBack || before.change?.takesBack === 'hosts';
+    if (result === 'deployed') this.#checkDeployed(state, this.#attemptOf(commit), reportsLeftover, message !== '');
+    else if (result === 'returned')
+      this.#checkRolledBack(state, this.#attemptOf(commit), reportsLeftover, hasHostsBack);
     else if (this.#attempt !== undefined) fail(FOLLOW_BACK, this.#attempt.commit, 'has begun, and is just dropped');
     else this.counts.commitsRefused++;
     if (result === 'unsigned' && commit.isSigned) fail(FOLLOW_TRUTH, commit, 'is signed, and refused as unsigned');
     if (result === 'rewritten' && contains(commit, this.#last?.id ?? id))
       fail(FOLLOW_TRUTH, commit, 'keeps the history, and is refused as rewritten');
-    if (this.#attempt !== undefined) this.#spent.set(commit, result);
-    if (saysLeft) this.counts.commitsLeftOver++;
+    if (this.#attempt !== undefined) this.#endedCommits.set(commit, result);
+    if (reportsLeftover) this.counts.commitsLeftOver++;
     this.#attempt = undefined;
     this.#headAt = this.#branch.heads.length - 1;
-    this.#touched.clear();
+    this.#changedByOthers.clear();
   }
 
   /** Fails unless the processes of a guest run what the log asks of them. */
   #needProcesses(state: ClusterState, commit: Commit, name: string, rule: string): void {
-    const asked = askedIn(state, name);
+    const asked = desiredIn(state, name);
     for (const vm of asked === undefined ? [] : vmNames(name, asked)) {
       const edition = this.#processes.running(state, vm);
       if (edition === undefined || (asked?.runs === true && edition === asked.edition)) continue;
@@ -424,7 +454,7 @@ export class FollowRules implements WorldObserver {
     }
   }
 
-  #deployed(state: ClusterState, attempt: Attempt, saysLeft: boolean, warns: boolean): void {
+  #checkDeployed(state: ClusterState, attempt: Attempt, saysLeft: boolean, warns: boolean): void {
     const { commit } = attempt;
     this.counts.commitsDeployed++;
     if (this.#needHosts(state, commit, FOLLOW_TRUTH) && !warns)
@@ -432,14 +462,14 @@ export class FollowRules implements WorldObserver {
     this.#needReady(attempt);
     const present = [...state.vms(), ...state.table('vmset').all()].map(({ name }) => name);
     for (const name of new Set([...commit.guests.keys(), ...present])) {
-      if (this.#touched.has(name) || this.#spared.has(name) || (saysLeft && !commit.guests.has(name))) continue;
-      if (!isDeclared(askedIn(state, name), commit, name))
+      if (this.#changedByOthers.has(name) || this.#spared.has(name) || (saysLeft && !commit.guests.has(name))) continue;
+      if (!isDeclared(desiredIn(state, name), commit, name))
         fail(FOLLOW_TRUTH, commit, `is deployed, but not to ${name}`);
       if (attempt.guests.has(name)) this.#needProcesses(state, commit, name, FOLLOW_TRUTH);
     }
   }
 
-  #returned(state: ClusterState, attempt: Attempt, saysLeft: boolean, hasHostsBack: boolean): void {
+  #checkRolledBack(state: ClusterState, attempt: Attempt, saysLeft: boolean, hasHostsBack: boolean): void {
     const { commit, guests, systems, awaited } = attempt;
     this.counts.commitsReturned++;
     for (const [name, system] of systems) {
@@ -455,9 +485,11 @@ export class FollowRules implements WorldObserver {
         ({ guest, vm, edition }) => guest === name && !this.#processes.wasReady(vm, edition),
       );
       const isSpared = this.#spared.has(name);
-      if (!this.#takesAllBack && (isSpared || !hasFailed)) continue;
-      if (this.#touched.has(name) || (saysLeft && (mayFail || isSpared || this.#isBroken(name, before)))) continue;
-      if (!isBack(askedIn(state, name), before)) fail(FOLLOW_BACK, commit, `has failed, and ${name} is not back`);
+      if (!this.#rollsAllBack && (isSpared || !hasFailed)) continue;
+      if (this.#changedByOthers.has(name) || (saysLeft && (mayFail || isSpared || this.#isBroken(name, before))))
+        continue;
+      if (!isRolledBack(desiredIn(state, name), before))
+        fail(FOLLOW_BACK, commit, `has failed, and ${name} is not back`);
       if (!isSpared) this.#needProcesses(state, commit, name, FOLLOW_BACK);
     }
   }

@@ -32,14 +32,14 @@ export class FullDisks {
     return this.#gone;
   }
 
-  /** Throws the violation that it finds. */
+  /** Runs the check once. Throws a `Violation` if a VM has waited too long. */
   look(world: World, state: ClusterState): void {
     const { nowMs } = world.timeline;
     const waiting = new Map<string, number>();
     for (const host of world.hosts) {
       if (!host.driver.isFull || host.isStalled || host.loop?.status.hasQuorum !== true) continue;
       for (const vm of state.vmsOnHost(host.id)) {
-        if (!isToGo(host, vm) || host.driver.hangsOn(vm.name)) continue;
+        if (!mustStopOrDelete(host, vm) || host.driver.hangsOn(vm.name)) continue;
         const sinceMs = this.#waiting.get(vm.uid) ?? nowMs;
         waiting.set(vm.uid, sinceMs);
         if (nowMs - sinceMs < LIMIT_MS) continue;
@@ -53,6 +53,6 @@ export class FullDisks {
   }
 }
 
-function isToGo({ driver }: SimulatedHost, vm: Vm): boolean {
+function mustStopOrDelete({ driver }: SimulatedHost, vm: Vm): boolean {
   return vm.deleting || (vm.power === 'stopped' && driver.running().includes(vm.uid));
 }

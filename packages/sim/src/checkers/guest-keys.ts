@@ -1,11 +1,14 @@
-/** After the faults, exactly the keys of its spec open a running guest. Only one without an agent may lag, and its VM says so. */
+/**
+ * Checks that, after the faults, a running guest accepts exactly the ssh keys of its spec. Only a guest without a guest
+ * agent may lag, and its VM must report that.
+ */
 import { same } from '@n3x/core/machine/state/difference';
 import { KEYS_PENDING, keysOf } from '@n3x/core/model/vm/guest-keys';
 import type { Vm } from '@n3x/core/model/vm/vm';
 import type { MicroVm } from '../world/micro-vm.ts';
 import { hasAgent } from '../world/simulated-keys.ts';
 
-/** What is wrong with the keys of a guest. */
+/** Describes what is wrong with a guest's ssh keys, or returns undefined. */
 export function wrongKeys({ name, spec, status }: Vm, found: MicroVm | undefined): string | undefined {
   if (found?.process === undefined || found.authorizedKeys === undefined) return undefined;
   if (same(found.authorizedKeys, keysOf(spec))) return undefined;

@@ -1,6 +1,6 @@
 /**
- * S3 for live migrations: a paused guest goes on only from its newest memory. So after one side of a move has executed, the
- * other never does, not even later.
+ * Checks S3 for live migrations: a paused guest resumes only from its newest memory. So once one side of a migration
+ * has executed the guest, the other side never does.
  */
 
 import type { MicroVm } from '../world/micro-vm.ts';
@@ -19,7 +19,7 @@ type Holder = Pick<MicroVm, 'name' | 'process' | 'transfer'>;
 
 /** Follows the memory of guests from process to process. */
 export class GuestMemory {
-  /** Processes with the same memory share a record, until one of them executes. */
+  /** Processes with the same memory share one record. `usedOn` names the host that has resumed from that memory. */
   readonly #copies = new WeakMap<object, { usedOn?: string }>();
 
   /** The paused `target` has the memory of the paused `source`. */
@@ -28,7 +28,7 @@ export class GuestMemory {
     for (const { process } of [source, target]) if (process !== undefined) this.#copies.set(process, memory);
   }
 
-  /** A paused guest is about to execute. Throws `Violation`. */
+  /** Checks a paused guest that is about to resume on `host`. Throws `Violation`. */
   continues(host: string, { name, process, transfer }: Holder): void {
     const memory = process && this.#copies.get(process);
     if (memory === undefined) {

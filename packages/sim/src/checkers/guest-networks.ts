@@ -1,6 +1,7 @@
 /**
- * A VM starts only on a host that has its networks. Otherwise its guest would not find its neighbours while it
- * boots. And no two machines have the cluster's address. This looks at the machines themselves, whatever the daemons believe.
+ * Checks that a VM starts only on a host that has its networks, or its guest would not find its neighbours while it
+ * boots. Also checks that no two hosts have the virtual IP. It inspects the simulated machines, whatever their daemons
+ * believe.
  */
 import type { DriverAction } from '@n3x/core/ports/driver';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
@@ -25,7 +26,7 @@ export const CLUSTER_ADDRESS = rule('cluster-address', {
 
 /** Watches starts of VMs on networks that connect hosts. */
 export class GuestNetworks implements WorldObserver {
-  /** The machine with the cluster's address. */
+  /** The host that has the virtual IP. */
   #holder: string | undefined;
 
   address({ name }: ObservedHost, has: boolean): void {

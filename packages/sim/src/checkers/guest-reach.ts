@@ -1,6 +1,7 @@
 /**
- * A guest gets exactly the connections that the rules of its network allow. Its host has a few seconds to follow a change,
- * or to bring back lost links and tables. And no two guests run with the same address. This reads the rules in its own way.
+ * Checks that a guest gets exactly the connections that the rules of its network allow, and that no two guests run with
+ * the same address. A host has a few seconds to apply a change, or to restore lost links and tables. The checker
+ * evaluates the rules with its own code.
  */
 import type { LoopStatus } from '@n3x/core/loop/host-loop';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -28,7 +29,10 @@ export const GUEST_ADDRESS = rule('guest-address', {
   shows: ['entries', 'applies'],
 });
 
-/** Time in ms for which a host with a running daemon and a quorum may be wrong, and time between two looks. */
+/**
+ * Time in ms for which a host with a running daemon and a quorum may enforce wrong rules, and the interval between two
+ * checks.
+ */
 const WRONG_MS = 6_000;
 const LOOK_MS = 250;
 export const TRIED_PORTS = [80, 5432] as const;
@@ -48,7 +52,7 @@ interface Machine {
   wrong: Map<string, number>;
 }
 
-function means({ vm, project, labels = {} }: GuestSelector, { name, spec }: Vm): boolean {
+function matchesSelector({ vm, project, labels = {} }: GuestSelector, { name, spec }: Vm): boolean {
   for (const key of Object.keys(labels)) if (spec.labels[key] !== labels[key]) return false;
   return (vm ?? name) === name && (project ?? projectOf(name)) === projectOf(name);
 }
@@ -56,16 +60,16 @@ function means({ vm, project, labels = {} }: GuestSelector, { name, spec }: Vm):
 function isAllowed({ rules, open }: NetworkSpec, from: Vm, to: Vm, port: number): boolean {
   if (rules === undefined || open === true) return true;
   return rules
-    .filter((rule) => rule.outside === undefined && means(rule.from, from) && means(rule.to, to))
+    .filter((rule) => rule.outside === undefined && matchesSelector(rule.from, from) && matchesSelector(rule.to, to))
     .some(({ ports }) => ports?.some((one) => one.protocol === 'tcp' && one.first <= port && port <= one.last) ?? true);
 }
 
-/** Where the machine differs from its own copy of the state. */
+/** Yields each connection to `guest` that the host allows or blocks against its own copy of the state. */
 function* faultsOf(host: ObservedHost, state: ClusterState, guest: Guest): Generator<string> {
   const to = state.vm(guest.name);
   const network = state.table('network').get(guest.network);
   if (to?.uid !== guest.uid || to.assignment?.hostId !== host.id || network === undefined) return;
-  // An update has taken this address, and the guest has yet to restart.
+  // An update has removed this address, and the guest has not restarted yet.
   if (!to.allocation.addresses?.some(({ ipv4 }) => ipv4?.address === guest.address)) return;
   for (const from of state.vms()) {
     const address = from.allocation.addresses?.find((one) => one.network === guest.network)?.ipv4?.address;
@@ -85,7 +89,7 @@ export class GuestReach implements WorldObserver {
   readonly #nowMs: () => number;
   readonly #trustsLeases: boolean;
 
-  /** Without `trustsLeases`, clocks are so wrong that a VM may run twice, and its address with it. */
+  /** Without `trustsLeases`, clocks are so wrong that a VM may run twice, so duplicate addresses are not checked. */
   constructor(nowMs: () => number, trustsLeases: boolean) {
     this.#nowMs = nowMs;
     this.#trustsLeases = trustsLeases;
@@ -139,7 +143,7 @@ export class GuestReach implements WorldObserver {
 
   #look(host: ObservedHost, machine: Machine, state: ClusterState): void {
     machine.lookedAtMs = this.#nowMs();
-    // This counts looks and not the clock, because a frozen daemon repairs nothing.
+    // Measure the duration in checks instead of by the clock, because a frozen daemon cannot repair anything.
     const faults = machine.guests.flatMap((guest) => [...faultsOf(host, state, guest)]);
     machine.wrong = new Map(faults.map((fault) => [fault, (machine.wrong.get(fault) ?? 0) + LOOK_MS]));
     for (const [fault, ms] of machine.wrong) {

@@ -1,6 +1,6 @@
 /**
- * Wall clocks never affect a guest. An unhealthy guest restarts after the time in its spec, on its host's monotonic
- * clock. Checked when the host orders the stop.
+ * Checks that changes of the wall clock never affect a guest: an unhealthy guest restarts after the time in its spec,
+ * on its host's monotonic clock. The check runs when the host orders the stop.
  */
 import { restartOf } from '@n3x/core/model/vm/care';
 import type { DriverAction } from '@n3x/core/ports/driver';
@@ -16,7 +16,7 @@ export const GUEST_TIME = rule('guest-time', {
   shows: ['applies'],
 });
 
-/** Allowed excess in ms, because a daemon reads its clock once per tick. */
+/** Tolerance in ms for an early restart, because a daemon reads its clock only once per tick. */
 const TICKS_MS = 200;
 
 /** Watches how long guests are unhealthy before they restart. */

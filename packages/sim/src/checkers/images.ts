@@ -1,6 +1,6 @@
 /**
- * Holders, volumes and CD-ROMs have the one content of their image. After the faults, every image has its copies, and no
- * disk has anything else.
+ * Checks images. Every copy on a host, new volume and CD-ROM has the content that the log records for its image. After
+ * the faults, every image has enough copies, and no host has other image files.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
@@ -37,7 +37,7 @@ export class ImageRules {
   };
   readonly #world: () => World;
   readonly #images: SimulatedImages;
-  /** The snapshot of each pending image from a VM. */
+  /** The id of the snapshot from which each pending image of a VM is being made, by image name. */
   readonly #origins = new Map<string, string>();
 
   constructor(world: () => World, images: SimulatedImages) {
@@ -45,14 +45,14 @@ export class ImageRules {
     this.#images = images;
   }
 
-  /** The ports of a daemon, with checks of each new volume and each start. */
+  /** Wraps the ports of a daemon, so that each new volume and each start of a VM is checked. */
   watch(host: SimulatedHost, ports: Ports): Ports {
     const { volumes, driver } = ports;
     const perform: typeof driver.perform = (token, action) => {
       for (const { ref } of action.type === 'start' ? specImages(action.vm.spec, () => false) : []) {
         const image = host.loop?.state.table('image').get(ref);
         if (image === undefined) continue;
-        if (!this.#has(host, image))
+        if (!this.#hasImage(host, image))
           throw new Violation(IMAGE_CONTENT, `${host.name} starts a VM without its CD-ROM ${ref}`);
         this.counts.startsWithCdrom += 1;
       }
@@ -63,24 +63,24 @@ export class ImageRules {
       driver: { ...driver, perform },
       volumes: {
         perform: (token, action) => {
-          if (action.type === 'create') this.#creates(host, action);
+          if (action.type === 'create') this.#checkCreate(host, action);
           volumes.perform(token, action);
         },
       },
     };
   }
 
-  #has(host: SimulatedHost, { id, content }: Image): boolean {
+  #hasImage(host: SimulatedHost, { id, content }: Image): boolean {
     return content !== undefined && this.#images.of(host).get(id)?.content?.digest === content.digest;
   }
 
-  #creates(host: SimulatedHost, { volume, image: id }: Extract<VolumeAction, { type: 'create' }>): void {
+  #checkCreate(host: SimulatedHost, { volume, image: id }: Extract<VolumeAction, { type: 'create' }>): void {
     const state = host.loop?.state;
     const vm = state && volumeOf(state, volume.uid)?.vm;
     const ref = vm && volumeSpecs(vm.spec).find(({ name }) => name === volume.name)?.image;
     if (vm === undefined || ref === undefined) return;
     const image = state?.table('image').get(imageNameFor(vm.name, ref));
-    if (image === undefined || image.id !== id || !this.#has(host, image) || volume.sizeMib < IMAGE_MIB) {
+    if (image === undefined || image.id !== id || !this.#hasImage(host, image) || volume.sizeMib < IMAGE_MIB) {
       throw new Violation(
         IMAGE_CONTENT,
         `${host.name} creates ${volume.name} of ${vm.name} without all of its image ${ref}`,
@@ -98,14 +98,16 @@ export class ImageRules {
       for (const { hostId, isWhole } of object.copies) {
         const host = this.#world().hostById(hostId);
         if (!isWhole || !host || before.copies.some((one) => one.hostId === hostId && one.isWhole)) continue;
-        if (!this.#has(host, object))
+        if (!this.#hasImage(host, object))
           throw new Violation(IMAGE_CONTENT, `${host.name} counts as a holder of ${object.name}, but is none`);
         this.counts[before.content === undefined ? 'imagesMade' : 'imagesCopied'] += 1;
       }
     }
   }
 
-  /** An image from a VM is made from its own snapshot, which stays until then. */
+  /**
+   * Checks that an image of a VM is made from its snapshot, and that the snapshot stays until the image is finished.
+   */
   #checkOrigins(changes: readonly ObjectChange[]): void {
     for (const { name, object, before } of changes) {
       if (before?.kind === 'image') this.#origins.delete(name);
@@ -121,13 +123,13 @@ export class ImageRules {
     }
   }
 
-  /** The first image or file that is not as it must be in the end. */
+  /** Describes the first image, file or VM that has not settled after the faults, or returns undefined. */
   whyNotSettled(state: ClusterState): string | undefined {
     const living = this.#world().hosts.filter(({ id, isRetired }) => !isRetired && state.host(id) !== undefined);
     const images = [...state.table('image').all()].filter(({ failure }) => failure === undefined);
     for (const image of images) {
       if (image.content === undefined) return `image ${image.name} is still pending`;
-      const holders = living.filter((host) => this.#has(host, image));
+      const holders = living.filter((host) => this.#hasImage(host, image));
       const listed = image.copies.filter(({ isWhole }) => isWhole).map(({ hostId }) => hostId);
       const wrong = living.find((host) => holders.includes(host) !== listed.includes(host.id));
       if (wrong !== undefined) return `the log is wrong about image ${image.name} on ${wrong.name}`;
@@ -148,7 +150,7 @@ export class ImageRules {
       ...living.flatMap(({ volumes }) => [...volumes.disk.snapshots.values()]),
     ];
     if (snapshot !== undefined) return `snapshot ${snapshot.id} has outlived the making of its image`;
-    const usable = images.filter((image) => living.some((host) => this.#has(host, image))).map(({ name }) => name);
+    const usable = images.filter((image) => living.some((host) => this.#hasImage(host, image))).map(({ name }) => name);
     const couldRun = ({ name, spec }: Vm): boolean =>
       specImages(spec).every(
         ({ ref, volume }) => usable.includes(imageNameFor(name, ref)) && (volume?.sizeMib ?? IMAGE_MIB) >= IMAGE_MIB,

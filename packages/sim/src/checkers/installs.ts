@@ -1,4 +1,7 @@
-/** A disk is wiped only once for each `accept` that names it for this very boot, and only an accepted key can join. */
+/**
+ * Checks installs of new hosts. An installer wipes a disk only once per `accept` that names the disk for the
+ * installer's current boot. Only an installer whose key was accepted can join.
+ */
 
 import type { Install } from '@n3x/core/model/netboot/install';
 import type { ObjectChange } from '@n3x/core/model/object';
@@ -32,18 +35,22 @@ export class InstallRules {
     }
   }
 
-  /** The installer with this key gets a token, and files. */
+  /** Checks an installer, identified by its key, that gets a join token and files. */
   granted(peerId: string): void {
     if (![...this.#allowed.values()].some((one) => one.peerId === peerId))
       throw new Violation(ACCEPTED_KEYS, `${peerId} gets a token, and nobody has accepted it`);
   }
 
-  /** That installer destroys the data on the disks with these serial numbers. `all` are the serial numbers in its machine. */
+  /**
+   * Checks an installer that wipes the disks with the serial numbers `serials`. `all` are the serial numbers of all
+   * disks in its machine.
+   */
   wiped(peerId: string, createdIndex: number, serials: readonly string[], all: readonly string[]): void {
     const broken = (how: string) => new Violation(NAMED_DISKS, `${peerId} wipes ${serials.join(' and ')} ${how}`);
     const install = this.#allowed.get(createdIndex);
     if (install?.peerId !== peerId) throw broken('without the permission of the log');
     if (this.#used.has(createdIndex)) throw broken('again, without a new accept');
+    // A serial number that occurs twice identifies no disk.
     const named = Object.values(install.wipe).filter((one) => all.indexOf(one) === all.lastIndexOf(one));
     if (serials.some((one) => !named.includes(one)))
       throw broken(`although the accept identifies ${named.join() || 'none'}`);

@@ -1,7 +1,7 @@
 /**
- * S2: the history of each object is linearizable. Objects are independent, so each has a separate search (locality).
- * The searches follow the run: everything before the oldest pending operation is checked and forgotten. So a violation
- * ends the run soon after it happened.
+ * Checks S2: the history of each object is linearizable. Objects are independent, so each has a separate search
+ * (locality). The searches keep pace with the run: everything before the oldest pending operation is checked and
+ * forgotten. So a violation ends the run soon after it happened.
  */
 import type { History, Moment, Recorded } from '../workloads/history.ts';
 import { Violation } from '../world/observer.ts';
@@ -38,7 +38,7 @@ export class LinearizabilityJudge {
     this.#history = history;
   }
 
-  /** Results of the searches so far, by object. */
+  /** The number of objects searched so far, and the number of searches that gave up. */
   get counts(): { readonly searched: number; readonly gaveUp: number } {
     const all = [...this.#searches.values()];
     return { searched: all.length, gaveUp: all.filter(({ search }) => search.verdict.type === 'gaveUp').length };

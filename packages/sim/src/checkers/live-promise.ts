@@ -1,4 +1,7 @@
-/** S8 for live migrations: the cluster begins one only if the receiver gets the guest's CPU. The sender would refuse a smaller one. */
+/**
+ * Checks S8 for live migrations: the cluster begins one only if the receiver offers exactly the guest's CPU. The sender
+ * would refuse a CPU with fewer features.
+ */
 
 import { Violation } from '../world/observer.ts';
 import { seenCpu } from '../world/processors.ts';
@@ -13,7 +16,7 @@ export const LIVE_PROMISE = rule('S8 live-promise', {
   shows: ['entries', 'applies'],
 });
 
-/** The two processes of a move have met. Throws `Violation`. */
+/** Compares the CPUs once the two processes of a migration have connected. Throws `Violation`. */
 export function checkLivePromise(source: Side, target: Side): void {
   const has = seenCpu(source.host.id, source.vm.cpu);
   const gets = seenCpu(target.host.id, target.vm.cpu);

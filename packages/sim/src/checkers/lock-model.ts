@@ -1,7 +1,10 @@
 /**
- * A lock from its users' point of view, as a sequential machine. Claims may end at any moment. So the state is not the
- * set of holders, but the set of claims that may still exist. Each answer about other claims narrows this down. A claim
- * that was ruled out must not reappear: two holders of one slot have no valid order.
+ * A sequential model of a lock as its clients see it, for the linearizability check. A *claim* is a client's hold on
+ * the lock, or its place in the queue. Claims may end at any moment, so the state is not the set of holders, but the
+ * set of claims that may still exist. Each answer narrows that set. A claim that was ruled out must not reappear: two
+ * holders of one slot have no valid order.
+ *
+ * Each `after…` function returns the states that may follow an answer, or none if the answer is impossible.
  */
 
 import type { Command } from '@n3x/core/machine/command';
@@ -29,7 +32,10 @@ export const LOCK_MODEL: ObjectModel<LockState> = {
   saysNothing,
 };
 
-/** Whether an operation without an answer may be ignored: the claim may or may not exist, with or without it. */
+/**
+ * Whether an operation may be ignored because it has no answer and is not an acquisition. It could only have ended a
+ * claim, which may happen at any moment anyway.
+ */
 function saysNothing({ operation, answer }: Recorded): boolean {
   return answer === undefined && operation.type === 'write' && operation.command.type !== 'lockAcquire';
 }
@@ -48,12 +54,12 @@ function isEarlier(claim: Claim, ticket: number): boolean {
   return claim.ticket !== null && claim.ticket < ticket;
 }
 
-/** Every choice of `count` of the `claims`. All of them if there are no more. */
-function choices(claims: LockState, count: number): LockState[] {
+/** Returns every combination of `count` claims, or just `claims` if it has no more than that. */
+function combinations(claims: LockState, count: number): LockState[] {
   if (claims.length <= count) return [claims];
   const [first, ...rest] = claims;
   if (count === 0 || first === undefined) return [[]];
-  return [...choices(rest, count - 1).map((chosen) => [first, ...chosen]), ...choices(rest, count)];
+  return [...combinations(rest, count - 1).map((chosen) => [first, ...chosen]), ...combinations(rest, count)];
 }
 
 /**
@@ -73,7 +79,7 @@ function afterHeld(
   const others = without(claims, holder);
   const earlier = others.filter((claim) => isEarlier(claim, ticket));
   const later = others.filter((claim) => !isEarlier(claim, ticket));
-  return choices(earlier, slots - 1).map((left) => withClaim([...left, ...later], { holder, ticket, token }));
+  return combinations(earlier, slots - 1).map((left) => withClaim([...left, ...later], { holder, ticket, token }));
 }
 
 /** `holder` was told that it waits. So all slots and all earlier places are taken. */

@@ -1,6 +1,6 @@
 /**
- * S4 for locks, checked from outside: from the clients' beliefs by their own clocks, from the log's grants, and from a
- * resource that compares fencing tokens. This never uses the code that it checks.
+ * Checks S4 for locks from three sources: what clients believe by their own clocks, the grants in the log, and a
+ * resource that compares fencing tokens. It never uses the code that it checks.
  */
 import type { ObjectChange } from '@n3x/core/model/object';
 import { Violation } from '../world/observer.ts';
@@ -40,7 +40,7 @@ interface Belief {
 }
 
 /** Known facts about one lock. */
-interface Seen {
+interface LockFacts {
   /** Holders according to the log, with their tokens. */
   holders: ReadonlyMap<string, number>;
   /** The largest token that the log has assigned. */
@@ -52,7 +52,7 @@ interface Seen {
 
 /** Checks holders and tokens. */
 export class LockRules {
-  readonly #locks = new Map<string, Seen>();
+  readonly #locks = new Map<string, LockFacts>();
   readonly #slots = new Map<string, number>();
   #now: () => number = () => 0;
   #grants = 0;
@@ -62,13 +62,13 @@ export class LockRules {
     return this.#grants;
   }
 
-  /** `slots` is the agreed number of holders of each lock. `now` returns true time in ms. */
+  /** Sets up the checker. `slots` is the number of slots of each lock, and `now` returns true time in ms. */
   expect(slots: ReadonlyMap<string, number>, now: () => number): void {
     this.#now = now;
     for (const [name, count] of slots) this.#slots.set(name, count);
   }
 
-  #seen(name: string): Seen {
+  #seen(name: string): LockFacts {
     let seen = this.#locks.get(name);
     if (seen === undefined) {
       seen = { holders: new Map(), token: 0, beliefs: new Map(), broken: new Set() };
@@ -125,7 +125,7 @@ export class LockRules {
    * Checks that a lock never exceeds its slots, counting holders in the log and clients that still believe they hold
    * it.
    */
-  #judge(name: string, seen: Seen, when: string): void {
+  #judge(name: string, seen: LockFacts, when: string): void {
     const slots = this.#slots.get(name);
     if (slots === undefined) return;
     const nowMs = this.#now();
@@ -142,6 +142,7 @@ export class LockRules {
 /** A resource protected by a lock. It refuses every token smaller than the largest one seen. */
 export class FencedResource {
   readonly #name: string;
+  /** The writers that a later writer has superseded. */
   readonly #done = new Set<string>();
   #token = 0;
   #writer: string | undefined;

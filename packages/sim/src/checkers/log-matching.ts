@@ -23,7 +23,7 @@ export const LEADER_APPEND_ONLY = rule('S1 leader-append-only', {
   shows: ['entries', 'writes'],
 });
 
-/** Number of entries after which older ones are forgotten. No log is that long. */
+/** Number of indexes to remember. No host's log is that long. */
 const KEPT = 25_000;
 
 interface Known {

@@ -1,4 +1,7 @@
-/** The log of every host as passed to its disk, durable or not. A host may act on it, so the checkers use it. */
+/**
+ * Tracks the log of every host as it was passed to the disk, whether or not it is durable yet. A host may already act
+ * on that log, so the checkers use it.
+ */
 import type { StorageWrite, StoredState } from '@n3x/core/ports/storage';
 import type { Entry, LogIndex, NodeId, Term } from '@n3x/core/raft/types';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
@@ -62,8 +65,8 @@ export class LogView {
 }
 
 /**
- * All logs. At a start, this must be called before the checkers that read the logs. At a write, it must come after the
- * checkers that compare the write with the previous log.
+ * The logs of all hosts. On a start, this observer must run before the checkers that read the logs. On a write, it must
+ * run after the checkers that compare the write with the previous log.
  */
 export class LogViews implements WorldObserver {
   readonly #views = new Map<NodeId, LogView>();

@@ -1,4 +1,7 @@
-/** L3 for backups: long work goes on where it was, and holds nothing up. */
+/**
+ * Checks L3 for backups: a long job resumes where it was interrupted, and does not delay other jobs. A *step* is a
+ * partial backup, from which a later attempt continues.
+ */
 import { RENEWALS_MAX } from '@n3x/core/machine/backup/lost-snapshot';
 import { activeJobs } from '@n3x/core/machine/backup/queue';
 import { jobInTheWay } from '@n3x/core/machine/backup/turns';
@@ -23,7 +26,7 @@ export const RESTORE_FIRST = rule('L3 restore-first', {
   shows: ['clients', 'applies'],
 });
 
-/** Steps are kept for a week. Hosts differ by some hours about that. */
+/** n3x keeps steps for a week. The checker demands fewer days, because the hosts' clocks differ by some hours. */
 const NIGHTS_KEPT = 5;
 
 type Counts = Record<'jobsResumed' | 'snapshotsRenewed' | 'slicesRead' | 'stepsKept' | 'restoresBesideOthers', number>;
@@ -31,11 +34,14 @@ type Counts = Record<'jobsResumed' | 'snapshotsRenewed' | 'slicesRead' | 'stepsK
 /** Watches jobs and their steps. */
 export class LongBackups {
   readonly #counts: Counts;
-  /** The steps that must stay, with the nights since each was stored. */
-  readonly #owed = new Map<Kept, number>();
+  /** The steps that no prune may delete, with the number of nights since each was stored. */
+  readonly #protectedSteps = new Map<Kept, number>();
   /** By job, how its last action has ended. */
   readonly #outcomes = new Map<string, BackupOutcome>();
-  /** The targets that were full since their last prune. Their jobs may say so at any time. */
+  /**
+   * The targets that have been full since their last prune. A job may report that at any time, so their steps are not
+   * protected.
+   */
   readonly #full = new Set<string>();
   #areClocksWrong = false;
 
@@ -47,41 +53,41 @@ export class LongBackups {
   stored(state: ClusterState, backup: Kept, isOnTime: boolean): void {
     this.#release(({ vmUid, target }) => vmUid === backup.vmUid && target === backup.target);
     if (isOnTime && !backup.isWhole && inForce(state, 8) && !this.#areClocksWrong && !this.#full.has(backup.target))
-      this.#owed.set(backup, 0);
+      this.#protectedSteps.set(backup, 0);
   }
 
-  #filled(target: string): void {
+  #markFull(target: string): void {
     this.#full.add(target);
     this.#release((step) => step.target === target);
   }
 
   /** All wall clocks have moved on by a day. */
   night(): void {
-    for (const [step, nights] of this.#owed) this.#owed.set(step, nights + 1);
-    this.#release((step) => (this.#owed.get(step) ?? 0) > NIGHTS_KEPT);
+    for (const [step, nights] of this.#protectedSteps) this.#protectedSteps.set(step, nights + 1);
+    this.#release((step) => (this.#protectedSteps.get(step) ?? 0) > NIGHTS_KEPT);
   }
 
   /** Some wall clocks have jumped by years, or all are right again. */
   clocksJumped(areWrong: boolean): void {
     this.#areClocksWrong = areWrong;
-    this.#owed.clear();
+    this.#protectedSteps.clear();
   }
 
   #release(isFree: (step: Kept) => boolean): void {
-    for (const step of this.#owed.keys()) if (isFree(step)) this.#owed.delete(step);
+    for (const step of this.#protectedSteps.keys()) if (isFree(step)) this.#protectedSteps.delete(step);
   }
 
   /** A prune has deleted a step. */
   forgotten(state: ClusterState, job: string, step: Kept): void {
     const isLiving = [...state.vms()].some(({ uid }) => uid === step.vmUid);
-    if (this.#owed.delete(step) && isLiving)
+    if (this.#protectedSteps.delete(step) && isLiving)
       throw new Violation(BACKUP_RESUMES, `job ${job} deletes the newest step of ${step.vm}, from job ${step.job}`);
   }
 
   /** An action of a job has ended. */
   answered(job: string, target: string, outcome: BackupOutcome): void {
     this.#outcomes.set(job, outcome);
-    if (!outcome.ok && outcome.isTargetFull) this.#filled(target);
+    if (!outcome.ok && outcome.isTargetFull) this.#markFull(target);
   }
 
   /** Checks an entry that has changed a job. */
@@ -103,11 +109,11 @@ export class LongBackups {
     if (job.snapshot !== before.snapshot) counts.snapshotsRenewed += 1;
     if (job.slices?.done !== before.slices?.done) counts.slicesRead += 1;
     if (job.type === 'prune' && job.state === 'done')
-      counts.stepsKept += [...this.#owed.keys()].filter(({ target }) => target === job.target).length;
-    const isBeside = active.some(
+      counts.stepsKept += [...this.#protectedSteps.keys()].filter(({ target }) => target === job.target).length;
+    const runsBesideOthers = active.some(
       (one) => one.state === 'running' && one.target === job.target && one.type !== 'restore',
     );
-    if (job.type === 'restore' && job.starts > before.starts && isBeside) counts.restoresBesideOthers += 1;
+    if (job.type === 'restore' && job.starts > before.starts && runsBesideOthers) counts.restoresBesideOthers += 1;
   }
 
   #checkFailed({ starts }: BackupJob, { name, type, target, message }: BackupJob): void {
@@ -118,7 +124,7 @@ export class LongBackups {
   }
 }
 
-/** An attempt without a snapshot can only fail. */
+/** Checks that a backup does not start on a lost snapshot that could be renewed. Such an attempt can only fail. */
 function checkSnapshot(state: ClusterState, { name, type, saved, snapshot: id = '', retries }: BackupJob): void {
   const vm = state.vm(saved?.name);
   if (type !== 'backup' || vm?.uid !== saved?.uid || vm?.deleting !== false) return;
@@ -127,6 +133,7 @@ function checkSnapshot(state: ClusterState, { name, type, saved, snapshot: id = 
     throw new Violation(BACKUP_RESUMES, `job ${name} begins with the lost snapshot ${id}, but VM ${vm.name} is there`);
 }
 
+/** Checks that a waiting restore or backup does not wait needlessly for another job. */
 function checkTurn(state: ClusterState, job: BackupJob, active: readonly BackupJob[]): void {
   const other = jobInTheWay(state, job, active);
   if (other === undefined) return;

@@ -1,7 +1,7 @@
 /**
- * S1, conditions for configuration changes in the real world. When a leader writes a change to its log, both the old
- * and the new voters need a majority that is alive and reachable. A new voter must have caught up, and no living voter
- * may be replaced without a reason.
+ * Checks S1 for changes of the voters, against the messages that the simulated network has really delivered. When a
+ * leader writes a change to its log, both the old and the new voters need a majority that is alive and reachable. A new
+ * voter must have caught up, and no living voter may be replaced without a reason.
  */
 import type { ClusterSettings } from '@n3x/core/model/cluster/cluster';
 import type { StorageWrite } from '@n3x/core/ports/storage';
@@ -25,7 +25,7 @@ export const SAFE_MEMBERSHIP = rule('S1 safe-membership', {
 const HEARD_MS = 3_000;
 /** Maximum number of entries that a new voter may lack, including the ones in flight. */
 const LAG_ENTRIES = 384;
-/** Clocks may be fast by this factor. */
+/** Clocks may be fast, so a period on a host's clock may last only this fraction of it in true time. */
 const CLOCK_ERROR = 0.75;
 
 /** Options of the checker. */
@@ -98,7 +98,10 @@ export class MembershipRules implements WorldObserver {
     if (after.size >= before.length) for (const id of dropped) this.#needReason(host, id, before.length, text);
   }
 
-  /** No program can notice a stall between reading its clock and writing. Its write counts as of the stall's start. */
+  /**
+   * Returns for how long the leader has not heard from host `id`. For a stalled leader it measures up to the start of
+   * the stall, because no program can notice a stall between reading its clock and writing.
+   */
   #silentMs(id: NodeId, leader: ObservedHost, nowMs = leader.stalledAtMs ?? this.#options.nowMs()): number {
     if (id === leader.id) return 0;
     return nowMs - (this.#arrived.get(linkKey(id, leader.id))?.atMs ?? Number.NEGATIVE_INFINITY);
@@ -120,8 +123,9 @@ export class MembershipRules implements WorldObserver {
   }
 
   /**
-   * A voter is removed without reducing their number. Then it must be leaving, have another role, or have been silent
-   * for the grace period. There are two voters only while a single vote moves, and it must not move to a host that shuts down.
+   * Checks the reason for replacing a voter. The voter must be leaving, have become an agent, or have been silent for
+   * the grace period. There are two voters only while a single vote moves, and a host that shuts down may then be
+   * dropped too.
    */
   #needReason(leader: ObservedHost, id: NodeId, voters: number, text: string): void {
     const host = leader.loop?.state.host(id);

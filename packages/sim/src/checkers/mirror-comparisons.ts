@@ -1,4 +1,7 @@
-/** S7 and S8 for the comparisons of mirrors. This knows every block in which two images differ. */
+/**
+ * Checks S7 and S8 for the comparison of a mirror's two DRBD images, which proceeds in parts. The checker knows every
+ * block in which the images really differ.
+ */
 import { mirrored } from '@n3x/core/machine/mirror/mirrored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { warningsOf } from '@n3x/core/machine/warning/warnings';
@@ -26,7 +29,10 @@ export class ComparisonRules {
   readonly counts = { mirrorComparisons: 0, mirrorDifferences: 0 };
   readonly #state: () => ClusterState | undefined;
   readonly #drbd: () => DrbdModel;
-  /** By mirror: the differences that were there when its present part could begin, and those that the log knows. */
+  /**
+   * By mirror, the differences that existed when the comparison of the current part could begin. `#known` has the
+   * differences that the log knows.
+   */
   readonly #due = new Map<string, readonly Difference[]>();
   readonly #known = new Map<string, readonly Difference[]>();
 
@@ -35,7 +41,7 @@ export class ComparisonRules {
     this.#drbd = drbd;
   }
 
-  /** Call this with the changes of each agreed entry. */
+  /** Call this with the changes of each committed entry. */
   applied(changes: readonly ObjectChange[]): void {
     const state = this.#state();
     if (state === undefined) return;

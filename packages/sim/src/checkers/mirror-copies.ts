@@ -1,4 +1,7 @@
-/** S5, S7 and S8 for the data that goes into a mirror before its guest, and that comes out of it in snapshots. */
+/**
+ * Checks S5, S7 and S8 for copies into and out of mirrors: the first content of a mirror (an image, snapshot or
+ * backup), which is written before its guest starts, and snapshots of mirrors.
+ */
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
@@ -41,7 +44,7 @@ export const MIRROR_KEPT = rule('S8 mirror-kept', {
 /** The content of every image. */
 export const IMAGE_DATA = 11;
 
-type First = NonNullable<VmVolume['origin']> | { readonly type: 'image' };
+type InitialSource = NonNullable<VmVolume['origin']> | { readonly type: 'image' };
 
 /** Watches the first content and the snapshots of mirrors. */
 export class MirrorCopyRules implements WorldObserver {
@@ -55,8 +58,8 @@ export class MirrorCopyRules implements WorldObserver {
   };
   readonly #state: () => ClusterState | undefined;
   readonly #contents: MirrorContents;
-  /** What each volume must begin with, by its uid. */
-  readonly #first = new Map<string, First>();
+  /** The source of each volume's first content, by uid. */
+  readonly #first = new Map<string, InitialSource>();
   /** Uids of the volumes that were asked for in a mirrored pool, and that still lack their content. */
   readonly #awaited = new Set<string>();
   /** Names of the mirrors whose content the log has accepted. */
@@ -65,7 +68,7 @@ export class MirrorCopyRules implements WorldObserver {
   readonly #filled = new Map<string, number>();
   readonly #taken = new Map<string, ReadonlyMap<string, number>>();
   /** For each snapshot, the last acknowledged write to each of its mirrored volumes at its request. */
-  readonly #least = new Map<string, ReadonlyMap<string, number>>();
+  readonly #requiredWrites = new Map<string, ReadonlyMap<string, number>>();
 
   constructor(state: () => ClusterState | undefined, contents: MirrorContents) {
     this.#state = state;
@@ -84,7 +87,7 @@ export class MirrorCopyRules implements WorldObserver {
     for (const { uid, mirror } of course.type === 'started' ? (course.vm.volumes ?? []) : []) {
       if (mirror === undefined) continue;
       const found = this.#contents.first(host.id, mirror);
-      const due = this.#due(uid);
+      const due = this.#expectedContent(uid);
       if (found === due) continue;
       const what = found === TORN ? 'a part of its content' : `the content ${found}, and not ${due}`;
       throw new Violation(MIRROR_CONTENT, `a guest starts on ${host.name}, where ${mirror} has ${what}`);
@@ -102,23 +105,28 @@ export class MirrorCopyRules implements WorldObserver {
     const state = this.#state();
     if (state === undefined) return;
     for (const { object, before } of changes) {
-      if (object?.kind === 'snapshot') this.#snapshot(state, object, before?.kind === 'snapshot' ? before : undefined);
-      if (object?.kind === 'volume' && !object.deleting) this.#volume(state, object, undefined);
+      if (object?.kind === 'snapshot')
+        this.#checkSnapshot(state, object, before?.kind === 'snapshot' ? before : undefined);
+      if (object?.kind === 'volume' && !object.deleting) this.#checkVolume(state, object, undefined);
       if (before?.kind === 'mirror' && object === null && before.isBegun) this.counts.mirrorsGivenUp += 1;
       if (object?.kind !== 'vm') continue;
       for (const volume of vmVolumes(object))
-        this.#volume(state, volume, volumeSpecs(object.spec).find(({ name }) => name === volume.name)?.image);
+        this.#checkVolume(state, volume, volumeSpecs(object.spec).find(({ name }) => name === volume.name)?.image);
     }
   }
 
-  #due(uid: string): number | undefined {
+  #expectedContent(uid: string): number | undefined {
     const first = this.#first.get(uid);
     if (first?.type === 'snapshot') return this.#taken.get(first.snapshot)?.get(first.uid);
     if (first?.type === 'outside') return this.#filled.get(uid);
     return first?.type === 'image' ? IMAGE_DATA : 0;
   }
 
-  #volume(state: ClusterState, { uid, created, origin, mirror, place, pool }: VmVolume, image: string | undefined) {
+  #checkVolume(
+    state: ClusterState,
+    { uid, created, origin, mirror, place, pool }: VmVolume,
+    image: string | undefined,
+  ) {
     if (!this.#first.has(uid)) {
       this.#first.set(uid, origin ?? { type: image === undefined ? 'empty' : 'image' });
       const isMirrored = [...state.hosts()].some((host) => poolEngine(host, pool) !== undefined);
@@ -134,16 +142,16 @@ export class MirrorCopyRules implements WorldObserver {
     if (type === 'outside') this.counts.mirrorsFromBackups += 1;
   }
 
-  #snapshot(state: ClusterState, { id, parts, moment }: Snapshot, before: Snapshot | undefined): void {
+  #checkSnapshot(state: ClusterState, { id, parts, moment }: Snapshot, before: Snapshot | undefined): void {
     if (before === undefined) {
       const mirrors = parts.flatMap(({ uid }) => {
         const mirror = volumeOf(state, uid)?.volume.mirror;
         return mirror === undefined ? [] : [[uid, this.#contents.acknowledged(mirror.name)] as const];
       });
-      this.#least.set(id, new Map(mirrors));
+      this.#requiredWrites.set(id, new Map(mirrors));
     }
     if (moment === undefined || before?.moment !== undefined) return;
-    for (const [uid, least] of this.#least.get(id) ?? []) {
+    for (const [uid, least] of this.#requiredWrites.get(id) ?? []) {
       const content = this.#taken.get(id)?.get(uid) ?? TORN;
       this.counts[moment.consistency === 'stopped' ? 'mirrorsCopiedStopped' : 'mirrorsCopiedLive'] += 1;
       if (content >= least) continue;

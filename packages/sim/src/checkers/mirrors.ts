@@ -1,4 +1,8 @@
-/** S5 for mirrors. This sees every start and write of a guest, and the data of every image, whatever the daemons say. */
+/**
+ * Checks S5 for mirrors: no acknowledged write is lost, and only one guest can write. It observes every start and write
+ * of a guest, and the data of every image, whatever the daemons report. Each `#need…` method throws a `Violation`
+ * unless its condition holds.
+ */
 import { type Mirrored, mirrored } from '@n3x/core/machine/mirror/mirrored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
@@ -54,13 +58,14 @@ export const MIRROR_GROWN = rule('S8 mirror-grown', {
 });
 
 /** What has happened to one mirror. */
-interface Story {
+interface MirrorHistory {
+  /** The ids of the acknowledged writes. */
   readonly acknowledged: number[];
   /** The guest with the highest epoch so far. */
   newest?: Writer;
   /** The host whose lease has ended, until a guest writes again. */
   failedFrom?: number | undefined;
-  /** The epoch of the last hand-over, and the epoch before it. */
+  /** The epoch after the last hand-over of a live migration, and the epoch before it. */
   handOver?: { readonly epoch: number; readonly from: number };
   hasLostImage?: true;
   /** Whether a write was acknowledged after the end of the faults. */
@@ -74,7 +79,9 @@ function reliedOn({ place, link: { peer } }: Mirrored): readonly { readonly host
 
 /** Watches the data on mirrors. */
 export class MirrorRules implements MirrorObserver {
-  /** A failover counts when the new guest has the old data and writes, while its former host is still away. */
+  /**
+   * A failover counts once the new guest has the old data and has written, while its former host is still unreachable.
+   */
   readonly counts = {
     mirrorWrites: 0,
     mirrorWritesAlone: 0,
@@ -89,7 +96,7 @@ export class MirrorRules implements MirrorObserver {
   readonly #state: () => ClusterState | undefined;
   readonly #drivers: () => SimulatedMirrors;
   readonly #isLeaseTrusted: boolean;
-  readonly #stories = new Map<string, Story>();
+  readonly #histories = new Map<string, MirrorHistory>();
 
   /** Without `isLeaseTrusted`, clocks are so wrong that a guest may still run after its failover. */
   constructor(state: () => ClusterState | undefined, drivers: () => SimulatedMirrors, isLeaseTrusted: boolean) {
@@ -100,7 +107,7 @@ export class MirrorRules implements MirrorObserver {
 
   opened(writer: Writer): void {
     const { host, name, engine, epoch } = writer;
-    const story = this.#story(name);
+    const story = this.#historyOf(name);
     const data = this.#drivers().engines[engine].data(host.id, name);
     if (data === undefined || story.acknowledged.some((id) => !data.has(id))) {
       throw new Violation(MIRROR_START, `a guest starts on ${host.name}, where ${name} lacks acknowledged writes`);
@@ -112,7 +119,7 @@ export class MirrorRules implements MirrorObserver {
   }
 
   stored({ host, name, engine, epoch }: Writer, id: number, isAcknowledged: boolean): void {
-    const story = this.#story(name);
+    const story = this.#historyOf(name);
     const { newest, failedFrom } = story;
     if (
       newest !== undefined &&
@@ -125,12 +132,12 @@ export class MirrorRules implements MirrorObserver {
     if (!isAcknowledged) return;
     const isAway = failedFrom !== undefined && this.#state()?.host(failedFrom)?.reachable === false;
     if (isAway && failedFrom !== host.id && story.acknowledged.length > 0) this.counts.mirrorFailovers++;
-    if (this.#known(name)?.link.peer?.inSync === false) this.counts.mirrorWritesAlone++;
+    if (this.#recordOf(name)?.link.peer?.inSync === false) this.counts.mirrorWritesAlone++;
     this.counts.mirrorWrites++;
     story.failedFrom = undefined;
     story.isWritten = true;
     story.acknowledged.push(id);
-    this.#need(name, [id]);
+    this.#needWrites(name, [id]);
   }
 
   thawed(writer: Writer, ids: readonly number[]): void {
@@ -139,21 +146,21 @@ export class MirrorRules implements MirrorObserver {
   }
 
   unmapped({ host, name, epoch }: Writer): void {
-    const assignment = this.#known(name)?.vm?.assignment;
+    const assignment = this.#recordOf(name)?.vm?.assignment;
     if (assignment?.hostId === host.id && assignment.epoch === epoch)
       throw new Violation(MIRROR_MAPPED, `${host.name} unmaps ${name} under its guest`);
   }
 
   changed(name: string): void {
-    this.#need(name, this.#story(name).acknowledged);
+    this.#needWrites(name, this.#historyOf(name).acknowledged);
   }
 
   destroyed(name: string): void {
-    this.#story(name).hasLostImage = true;
+    this.#historyOf(name).hasLostImage = true;
     this.counts.mirrorImagesLost++;
   }
 
-  /** Call this with the changes of each agreed entry. */
+  /** Call this with the changes of each committed entry. */
   applied(changes: readonly ObjectChange[], applied: AppliedProposal | undefined): void {
     const command = applied?.proposal.command;
     if (command?.type === 'volumeGrown' && changes.length > 0) this.#needSize(command.uid);
@@ -164,8 +171,8 @@ export class MirrorRules implements MirrorObserver {
       const volumes = object?.kind === 'vm' ? vmVolumes(object) : object?.kind === 'volume' ? [object] : [];
       for (const { mirror, place, writer } of volumes) {
         if (mirror === undefined || place === undefined) continue;
-        if (command?.type === 'vmFailover') this.#story(mirror.name).failedFrom = command.hostId;
-        if (from !== undefined && writer > from) this.#story(mirror.name).handOver = { epoch: writer, from };
+        if (command?.type === 'vmFailover') this.#historyOf(mirror.name).failedFrom = command.hostId;
+        if (from !== undefined && writer > from) this.#historyOf(mirror.name).handOver = { epoch: writer, from };
         this.changed(mirror.name);
         const other = this.#drivers()
           .users(mirror.name)
@@ -179,21 +186,24 @@ export class MirrorRules implements MirrorObserver {
     }
   }
 
-  /** Call this when the faults end. Every guest must write again. */
+  /** Call this when the faults end. From then on, every guest must write again before its mirror counts as healed. */
   relent(): void {
-    for (const story of this.#stories.values()) story.isWritten = false;
+    for (const story of this.#histories.values()) story.isWritten = false;
   }
 
-  /** Whether a fault has destroyed an image, and the log can rely on no whole one. Such a VM must wait for ever. */
+  /**
+   * Whether a fault has destroyed an image, and none that the log relies on is whole. The mirror's VM must then wait
+   * for ever.
+   */
   isLost(name: string): boolean {
-    const known = this.#known(name);
-    if (known?.volume.created !== true || this.#story(name).hasLostImage !== true) return false;
+    const known = this.#recordOf(name);
+    if (known?.volume.created !== true || this.#historyOf(name).hasLostImage !== true) return false;
     return reliedOn(known).every(({ hostId }) => this.#drivers().engines.drbd.data(hostId, name) === undefined);
   }
 
   /** Why a mirror is not whole and in use again. Undefined when it is. */
   whyNotHealed(name: string): string | undefined {
-    const known = this.#known(name);
+    const known = this.#recordOf(name);
     if (known === undefined) return `mirror ${name} has no volume`;
     const { link, mirror, vm } = known;
     if (link.peer?.inSync === false) return `${link.peer.host} is still behind with mirror ${name}`;
@@ -205,9 +215,9 @@ export class MirrorRules implements MirrorObserver {
     );
     if (old !== undefined) return `host ${old.hostId} could not take mirror ${name} over, because its stamp is old`;
     if (known.volume.growing === true && vm !== undefined) return `mirror ${name} has not grown`;
-    const second = this.#whySecond(known);
+    const second = this.#whySecondWriter(known);
     if (second !== undefined) return second;
-    if (vm !== undefined && this.#story(name).isWritten !== true)
+    if (vm !== undefined && this.#historyOf(name).isWritten !== true)
       return `VM ${vm.name} does not write to mirror ${name}`;
     const problem = mirror.members.find((one) => one.problem !== undefined)?.problem;
     return problem === undefined ? undefined : `mirror ${name} still has a problem: ${problem}`;
@@ -224,8 +234,8 @@ export class MirrorRules implements MirrorObserver {
       throw new Violation(MIRROR_GROWN, `${mirror.name} has ${has} MiB on ${place.host}, and not ${sizeMib}`);
   }
 
-  /** Why a second host could write. */
-  #whySecond({ mirror: { name, engine }, place }: Mirrored): string | undefined {
+  /** Reports a second host that could still write to the mirror. */
+  #whySecondWriter({ mirror: { name, engine }, place }: Mirrored): string | undefined {
     for (const { id, name: host } of this.#state()?.hosts() ?? []) {
       const found = this.#drivers()
         .engines[engine].inspect(id)
@@ -236,9 +246,12 @@ export class MirrorRules implements MirrorObserver {
     return undefined;
   }
 
-  /** No process of an earlier epoch can reach the data of this one, except for the source of its hand-over. */
+  /**
+   * Checks that no process of an earlier epoch can reach this writer's data, except for the source of its live
+   * migration.
+   */
   #needAlone({ host, name, engine, epoch }: Writer): void {
-    const { handOver } = this.#story(name);
+    const { handOver } = this.#historyOf(name);
     const drivers = this.#drivers();
     for (const other of drivers.users(name)) {
       const isSource = handOver?.epoch === epoch && handOver.from === other.epoch;
@@ -251,20 +264,23 @@ export class MirrorRules implements MirrorObserver {
     }
   }
 
-  #story(name: string): Story {
-    const story = this.#stories.get(name) ?? { acknowledged: [] };
-    this.#stories.set(name, story);
+  #historyOf(name: string): MirrorHistory {
+    const story = this.#histories.get(name) ?? { acknowledged: [] };
+    this.#histories.set(name, story);
     return story;
   }
 
-  #known(name: string): Mirrored | undefined {
+  #recordOf(name: string): Mirrored | undefined {
     const state = this.#state();
     return state && mirrored(state, name);
   }
 
-  /** Every image that the log relies on has these writes, unless the engine itself refuses to use it. */
-  #need(name: string, writes: readonly number[]): void {
-    const known = this.#known(name);
+  /**
+   * Checks that every image that the log relies on has these writes, unless the engine itself refuses to use that
+   * image.
+   */
+  #needWrites(name: string, writes: readonly number[]): void {
+    const known = this.#recordOf(name);
     if (known === undefined) return;
     for (const { hostId, host } of reliedOn(known)) {
       const data = this.#drivers().engines[known.link.engine].data(hostId, name);

@@ -1,6 +1,7 @@
 /**
- * L2 for the VMs that drains and rebalancing stop: a drain is over only when they have started again, and a host on
- * which one fails to start gets no other. The code follows statuses in the log, not the mark that `apply` keeps.
+ * Checks L2 for the VMs that drains and rebalancing stop: a drain ends only when they have started again, and a host on
+ * which one fails to start gets no further VM. It tracks the VMs' statuses in the log, not the state machine's own
+ * record of moved VMs.
  */
 
 import { inForce } from '@n3x/core/machine/in-force';
@@ -37,20 +38,20 @@ const SINCE_FORMAT = 6;
 export class MovedVmRules {
   readonly #vms = new Map<string, Vm>();
   readonly #drained = new Set<number>();
-  /** VMs that a move has stopped and that have not started since, with the host on which they ran. */
+  /** VMs that a move has stopped and that have not started since, with the id of the host on which they ran. */
   readonly #down = new Map<string, number>();
 
   /** Processes the changes of one entry. Throws `Violation`. */
   applied(changes: readonly ObjectChange[], state: ClusterState): void {
     if ((state.cluster?.commandFormat ?? 0) < SINCE_FORMAT) return;
     for (const { kind, name, object } of changes) {
-      if (object?.kind === 'vm') this.#vm(state, object);
-      else if (object?.kind === 'host') this.#host(state, object);
+      if (object?.kind === 'vm') this.#checkVm(state, object);
+      else if (object?.kind === 'host') this.#checkHost(state, object);
       else if (kind === 'vm') for (const known of [this.#vms, this.#down]) known.delete(name);
     }
   }
 
-  #vm(state: ClusterState, vm: Vm): void {
+  #checkVm(state: ClusterState, vm: Vm): void {
     const before = this.#vms.get(vm.name);
     this.#vms.set(vm.name, vm);
     const { name, status, assignment } = vm;
@@ -70,7 +71,7 @@ export class MovedVmRules {
     this.#down.set(name, assignment?.hostId ?? 0);
   }
 
-  #host(state: ClusterState, { id, name, drain, reachable }: Host): void {
+  #checkHost(state: ClusterState, { id, name, drain, reachable }: Host): void {
     const wasDrained = this.#drained.delete(id);
     if (drain?.outcome !== 'drained') return;
     this.#drained.add(id);

@@ -1,6 +1,7 @@
 /**
- * L2: a guest is ended only if a user asked for it, its own policy says so, or the log gave it to another host. This notes
- * every reason that the agreed log has had since a process started, and asks for one when a host stops that process.
+ * Checks L2: a guest is ended only if a user asked for it, its own policy says so, or the log gave it to another host.
+ * For each process, the checker notes whether the committed log has given any such reason since its start. It demands
+ * one when a host stops that process.
  */
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -27,7 +28,7 @@ export const NOT_FROZEN = rule('L2 single-host', {
   shows: ['applies'],
 });
 
-/** One process. */
+/** One process of a guest. */
 interface Run {
   readonly host: ObservedHost;
   readonly vm: DriverVm;
@@ -35,7 +36,10 @@ interface Run {
   /** Whether the command format lets the fencing watchdog freeze it. */
   readonly freezes: boolean;
   mayEnd: boolean;
-  /** While the VM has no host: the index at which it lost this one, and at which that was reachable again. */
+  /**
+   * The log index at which the VM was taken from this host. `backIndex` is the index at which this host became
+   * reachable again.
+   */
   takenIndex?: number | undefined;
   backIndex?: number | undefined;
 }
@@ -52,11 +56,14 @@ function hasReason(state: ClusterState, run: Run): boolean {
   if (vm.assignment?.epoch === started.epoch) return false;
   if (vm.assignment !== null)
     return vm.generation !== started.generation || (vm.assignment.hostId !== host.id && !couldReturn(state, vm, run));
-  // It has lost its host. That is a reason only if it cannot go on there as it is.
+  // It has lost its assignment. That justifies ending it only before format 6, which could not freeze guests, or if it
+  // cannot resume there unchanged.
   return !inForce(state, 6) || vm.generation !== started.generation || vmVolumes(vm).some(({ created }) => !created);
 }
 
-/** Whether the scheduler gave the VM to another host, although it knew that the one with its process was back. */
+/**
+ * Whether the scheduler gave the VM to another host, although it knew that the host with its frozen process was back.
+ */
 function couldReturn(state: ClusterState, { decision }: Vm, run: Run): boolean {
   const host = state.host(run.host.id);
   const isWell = host?.reachable === true && host.restarting === undefined && host.facts?.fence?.works === true;
@@ -65,7 +72,10 @@ function couldReturn(state: ClusterState, { decision }: Vm, run: Run): boolean {
   return isWell && knew && host.modifiedIndex <= (decision.weighing?.from ?? 0) && !isKeptAway(state, run);
 }
 
-/** Whether a user wants the host empty, or something that came after the VM has a claim against it. */
+/**
+ * Whether the VM may legitimately not return to the host with its process: for example because a user wants that host
+ * empty, its pool has failed, or a later VM has a claim on it.
+ */
 function isKeptAway(state: ClusterState, { host: { id }, vm: { name }, takenIndex = 0 }: Run): boolean {
   const vm = state.vm(name);
   const host = state.host(id);
@@ -88,32 +98,38 @@ export class NeedlessEnds implements WorldObserver {
   readonly #state: () => ClusterState | undefined;
   /** By the name of the VM, and by host. */
   readonly #runs = new Map<string, Map<ObservedHost, Run>>();
-  /** Processes whose host has just begun to stop them. The agreed state follows the host's only after its turn. */
+  /**
+   * Processes that their host has just begun to stop. They are checked in `settled`, because the committed state
+   * catches up with the host's only then.
+   */
   #stopped: Run[] = [];
   #thaws = 0;
-  /** For the formats that freeze guests, and those on mirrors: the last index at which an earlier one was in force. */
+  /**
+   * The last index before command format 6, which freezes guests instead of killing them, and before format 7, which
+   * also freezes guests on mirrors.
+   */
   readonly #raisedIndex = { 6: 0, 7: 0 };
   /** Whether there were VMs before format 8. */
   #isUpgraded = false;
 
-  /** `state` returns the agreed state of the cluster. */
+  /** `state` returns the committed state of the cluster. */
   constructor(state: () => ClusterState | undefined) {
     this.#state = state;
   }
 
-  /** Number of guests that went on after a freeze. */
+  /** Number of guests that resumed after a freeze. */
   get thaws(): number {
     return this.#thaws;
   }
 
-  /** Call this with the changes of each agreed entry. */
+  /** Call this with the changes of each committed entry. */
   applied(changes: readonly ObjectChange[]): void {
     const state = this.#state();
     for (const format of [6, 7] as const)
       if (state !== undefined && !inForce(state, format)) this.#raisedIndex[format] = state.index;
     this.#isUpgraded ||= state !== undefined && state.vmCount > 0 && !inForce(state, 8);
     for (const { kind, name, object, before } of changes) {
-      if (kind === 'vm') for (const run of this.#runs.get(name)?.values() ?? []) this.#excuse(run);
+      if (kind === 'vm') for (const run of this.#runs.get(name)?.values() ?? []) this.#noteReasons(run);
       if (object?.kind === 'host' && before?.kind === 'host' && object.reachable && !before.reachable)
         this.#cameBack(object.id, object.modifiedIndex);
     }
@@ -126,9 +142,9 @@ export class NeedlessEnds implements WorldObserver {
     }
   }
 
-  #excuse(run: Run): void {
+  #noteReasons(run: Run): void {
     const state = this.#state();
-    // The agreed state may be older than the one from which the process was started.
+    // The committed state may be older than the state from which the process was started.
     if (state === undefined || state.index < run.vm.epoch) return;
     run.mayEnd ||= hasReason(state, run);
     const vm = state.vm(run.vm.name);
@@ -151,7 +167,7 @@ export class NeedlessEnds implements WorldObserver {
         host.loop !== undefined && inForce(host.loop.state, format) && course.vm.epoch > this.#raisedIndex[format];
       const run = { host, vm: course.vm, restarts: course.restarts, freezes, mayEnd: false };
       this.#runs.set(run.vm.name, (this.#runs.get(run.vm.name) ?? new Map()).set(host, run));
-      this.#excuse(run);
+      this.#noteReasons(run);
       return;
     }
     for (const [name, runs] of this.#runs) {

@@ -1,6 +1,7 @@
 /**
- * Every lasting warning and its end reach each receiver that works. A notice arrives twice only if the answer of the
- * receiver was lost, or if its sender was lost before the log had the result.
+ * Checks notifications: every lasting warning and its end reach each receiver that works. A *notice* is one such
+ * message. It arrives twice only if the receiver's answer was lost, or if its sender was lost before the log had the
+ * result.
  */
 import { TAKE_OVER_MS } from '@n3x/core/control/channels';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -30,8 +31,11 @@ export class NotificationRules implements ReceiverWatch {
   /** The deliveries of each notice, with the index of their attempt. */
   readonly #deliveries = new Map<string, { readonly sender: Sender; readonly index: number }[]>();
   /** Attempts whose driver has reported a failure, or that the leader has given up. */
-  readonly #doubtful = new Set<number>();
-  /** By channel: the warnings that its receiver takes for open, and the time of its last order to send. */
+  readonly #unconfirmed = new Set<number>();
+  /**
+   * By channel, the warnings that its receiver believes to be open. `#orderedMs` has the time of the channel's last
+   * order to send.
+   */
   readonly #shown = new Map<string, Set<string>>();
   readonly #orderedMs = new Map<string, number>();
 
@@ -40,7 +44,7 @@ export class NotificationRules implements ReceiverWatch {
   }
 
   failed({ index }: NotifyAction): void {
-    this.#doubtful.add(index);
+    this.#unconfirmed.add(index);
   }
 
   received(sender: Sender, { channel, index, notices }: NotifyAction): void {
@@ -50,7 +54,7 @@ export class NotificationRules implements ReceiverWatch {
       const needless = earlier.some((one) =>
         one.index === index
           ? one.sender === sender || one.sender.host !== sender.host
-          : !this.#doubtful.has(Math.min(one.index, index)),
+          : !this.#unconfirmed.has(Math.min(one.index, index)),
       );
       if (needless) throw new Violation(NOTIFIED_ONCE, `${sender.host.name} repeats ${id} to ${channel} without need`);
       this.#deliveries.set(id, [...earlier, { sender, index }]);
@@ -94,11 +98,14 @@ export class NotificationRules implements ReceiverWatch {
     if (waitedMs < TAKE_OVER_MS / 2) {
       throw new Violation(NOTIFIED_ONCE, `an attempt of ${name} is given up after ${Math.round(waitedMs)} ms`);
     }
-    this.#doubtful.add(before.sending.index);
+    this.#unconfirmed.add(before.sending.index);
     this.counts.sendsTakenOver += 1;
   }
 
-  /** The first thing that a working receiver has not heard yet. Undefined when all know exactly the present warnings. */
+  /**
+   * Describes the first thing that a working receiver has not been sent yet. Returns undefined when all know exactly
+   * the current warnings.
+   */
   whyNotSettled(state: ClusterState): string | undefined {
     for (const { name, queue } of state.table('channel').all()) {
       if (name === SILENT_CHANNEL) continue;

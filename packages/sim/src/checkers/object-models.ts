@@ -81,7 +81,7 @@ export const PROJECT_MODEL: ObjectModel<string | null> = {
   },
 };
 
-/** All quotas as one text. Every change contains them all. */
+/** All quotas as one string. In the simulator, every change sets all of them. */
 function quotasKey(quotas: QuotaChanges): string {
   return QUOTA_RESOURCES.map((resource) => {
     const { guaranteed, maximum } = quotas[resource] ?? {};
@@ -132,7 +132,7 @@ function afterConditional(
   after: readonly (VmView | null)[],
   result: CommandResult | undefined,
 ): (VmView | null)[] {
-  // Reports from the host also change the index, so a refusal is always possible. A success shows that nothing had
+  // Reports from the host also change the VM's index, so a refusal is always possible. A success shows that nothing had
   // changed.
   const refused = result === undefined || (!result.ok && result.error.code === 'N3X_CONFLICT') ? [vm] : [];
   return VM_MODEL.key(vm) === VM_MODEL.key(expected) ? [...refused, ...after] : refused;
@@ -189,7 +189,8 @@ function afterSetPower(
   result: CommandResult | undefined,
 ): (VmView | null)[] {
   if (vm.power === command.power) {
-    // This starts a VM that has ended and does not restart on its own. Users cannot tell that from its power state.
+    // Setting `running` again starts a VM that has exited and does not restart by itself. Users cannot tell that from
+    // its power state.
     const started = command.power === 'running' && fits(result, 'changed');
     return started || fits(result, 'unchanged') ? [vm] : [];
   }

@@ -28,12 +28,15 @@ export type SearchResult =
   | { readonly type: 'violated'; readonly at: Recorded }
   | { readonly type: 'gaveUp' };
 
-/** The search over one object. Moments arrive in order, and each operation is completely known by then. */
+/**
+ * The search over one object. A *moment* is the start or the answer of an operation. Moments arrive in order, and each
+ * operation's answer is already known by then.
+ */
 export class ObjectSearch<State> {
   readonly #model: ObjectModel<State>;
   readonly #open = new Set<Recorded>();
   readonly #numbers = new Map<Recorded, number>();
-  /** Requests of pending operations without an answer. */
+  /** The serialised request of each pending operation that will never get an answer. */
   readonly #asks = new Map<Recorded, string>();
   #next = 0;
   #configurations: Configuration<State>[];
@@ -113,7 +116,10 @@ export class ObjectSearch<State> {
     }
   }
 
-  /** The configuration after `recorded` has taken effect. Undefined when that was useless. */
+  /**
+   * Returns the configuration after `recorded` has taken effect. Returns undefined for an unanswered operation that
+   * leaves the state unchanged.
+   */
   #taken(from: Configuration<State>, recorded: Recorded, state: State): Configuration<State> | undefined {
     const { answered, unanswered } = from;
     if (recorded.answer !== undefined) return { state, answered: new Set(answered).add(recorded), unanswered };
@@ -142,7 +148,10 @@ class Least<State> {
     return this.#size;
   }
 
-  /** Adds a configuration, unless an existing one has used no more operations. */
+  /**
+   * Adds a configuration, unless an equivalent one has used only a subset of its unanswered operations. Returns whether
+   * it was added.
+   */
   add(configuration: Configuration<State>): boolean {
     const key = this.#key(configuration);
     const alike = this.#byKey.get(key);
@@ -152,8 +161,8 @@ class Least<State> {
       return true;
     }
     const { unanswered } = configuration;
-    if (alike.some((other) => isWithin(other.unanswered, unanswered))) return false;
-    const left = alike.filter((other) => !isWithin(unanswered, other.unanswered));
+    if (alike.some((other) => isSubset(other.unanswered, unanswered))) return false;
+    const left = alike.filter((other) => !isSubset(unanswered, other.unanswered));
     this.#size += left.length + 1 - alike.length;
     this.#byKey.set(key, [...left, configuration]);
     return true;
@@ -166,7 +175,7 @@ class Least<State> {
   }
 }
 
-function isWithin(few: ReadonlySet<Recorded>, many: ReadonlySet<Recorded>): boolean {
+function isSubset(few: ReadonlySet<Recorded>, many: ReadonlySet<Recorded>): boolean {
   if (few.size > many.size) return false;
   for (const recorded of few) if (!many.has(recorded)) return false;
   return true;

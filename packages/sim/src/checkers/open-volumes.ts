@@ -1,4 +1,7 @@
-/** S8 after a restore of the state. This compares the volumes that each guest was really started with against the record. */
+/**
+ * Checks S8 after a restore of the cluster's state. It compares the volumes that each guest was really started with
+ * against the restored record. A VM that differs must be *named*: its record must list the volumes that were found.
+ */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
@@ -26,7 +29,7 @@ interface Start {
   readonly vm: string;
   readonly hostId: number;
   readonly volumes: readonly string[];
-  /** Whether it came after the state was saved. */
+  /** Whether the start came after the state was saved, so that the restored state knows nothing of it. */
   isLost: boolean;
   runs: boolean;
 }
@@ -104,11 +107,11 @@ export class OpenVolumes implements WorldObserver {
     differing.isNamed = true;
   }
 
-  #checkLeftAlone(host: ObservedHost, uid: string, deed: string): void {
+  #checkLeftAlone(host: ObservedHost, uid: string, verb: string): void {
     this.settled(host);
     const { isHome, start } = this.#differing.get(uid) ?? {};
     if (!isHome || start === undefined) return;
-    throw new Violation(OPEN_VOLUMES, `${host.name} ${deed} ${uid}, whose guest has used ${listOf(start.volumes)}`);
+    throw new Violation(OPEN_VOLUMES, `${host.name} ${verb} ${uid}, whose guest has used ${listOf(start.volumes)}`);
   }
 
   acting(host: ObservedHost, action: DriverAction): void {

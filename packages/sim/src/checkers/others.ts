@@ -1,6 +1,6 @@
 /**
- * V9: VMs and volumes that another cluster or host left on a disk are not touched until a user says so. No user does in
- * a run. So no daemon may start, stop, build, remove, open or copy them.
+ * Checks V9: VMs and volumes that another cluster or host left on a disk are not touched until a user allows it. No
+ * simulated user does, so no daemon may start, stop, build, remove, open or copy them.
  */
 import type { Mark } from '@n3x/core/ports/mark';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';

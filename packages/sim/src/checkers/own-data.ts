@@ -1,6 +1,7 @@
 /**
- * S9 for the images and shares of flakes and modules. The checker follows what guests write and find on the simulated
- * disks, by path. The log tells it only what users have given up. It never reads a VM's list of places.
+ * Checks S9 for *places*: the disk images and shares that a VM's flake or modules declare. The checker tracks what
+ * guests write and find on the simulated disks, by path. From the log it takes only which data users have given up. It
+ * never reads a VM's list of places.
  */
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -40,14 +41,14 @@ export const TRANSFER_STOPPED = rule('S9 transfer-stopped', {
 /** Before this command format, the data of a module does not keep its VM on its host. */
 const PROTECTS_MODULES = 8;
 
-/** What a guest may expect. */
+/** The data that a guest must find when it starts. */
 interface Guest {
   /** Its last writes, by path. */
   readonly data: Map<string, PlaceContent & { readonly host: string }>;
   /** The paths of its volumes as of the last entry, by uid. */
   paths: ReadonlyMap<string, string>;
   isDisposable: boolean;
-  /** The writes of earlier assignments are given up. */
+  /** Writes under an earlier epoch than this have been given up. */
   firstEpoch: number;
   /** The generation of its last rollback, which may return to a build without a volume. */
   rolledBackAt: number;
@@ -73,7 +74,7 @@ export class OwnDataRules implements WorldObserver {
   /** The volumes of each snapshot as it was taken, by its id. */
   readonly #snapshots = new Map<string, ReadonlyMap<string, number>>();
 
-  /** `state` returns the agreed state. `runs` says whether a machine has a process of a VM, even a frozen one. */
+  /** `state` returns the committed state. `runs` says whether a host has a process of a VM, even a frozen one. */
   constructor(state: () => ClusterState | undefined, runs: (hostId: number, name: string) => boolean) {
     this.#state = state;
     this.#runs = runs;
@@ -105,7 +106,7 @@ export class OwnDataRules implements WorldObserver {
     }
   }
 
-  /** A volume keeps its data under another path. */
+  /** Moves the expected data of each volume whose path has changed to its new path. */
   #trackRenames({ data, paths }: Guest, before: Guest['paths']): void {
     for (const [uid, path] of paths) {
       const former = before.get(uid) ?? path;
@@ -120,7 +121,8 @@ export class OwnDataRules implements WorldObserver {
 
   #trackCommand(vm: Vm, command: Command, before: Guest['paths']): void {
     const { data, paths } = this.#guest(vm.name);
-    // The user chooses other data for a path. S5 checks that a volume has its own.
+    // Detaching or attaching a volume replaces the data at its path on purpose. S5 checks the data of the volume
+    // itself.
     if (command.type === 'volumeDetach') data.delete(before.get(command.uid) ?? '');
     if (command.type === 'volumeAttach') data.delete(paths.get(command.uid) ?? '');
     if (command.type === 'vmVolumesTransferred' && command.failure !== undefined) this.counts.failedTransfers++;
@@ -128,7 +130,10 @@ export class OwnDataRules implements WorldObserver {
       this.#acceptReplica(vm);
   }
 
-  /** The user has accepted older data, but only where the replica has some. */
+  /**
+   * Resets the expected data to the replica's, because the user has accepted the loss. Paths that the replica lacks
+   * keep their expected data.
+   */
   #acceptReplica(vm: Vm): void {
     const { data } = this.#guest(vm.name);
     for (const { uid, declared, origin } of vmVolumes(vm)) {
@@ -171,13 +176,14 @@ export class OwnDataRules implements WorldObserver {
   #transferring(host: ObservedHost, { type, name, path, volume }: Extract<PlaceEvent, { volume: string }>): void {
     const transfer = this.#state()?.vm(name)?.volumeTransfer;
     const isCurrent = transfer?.volumes.includes(volume) === true;
-    // The log has given this adoption up, so no guest will get its copy.
+    // The log has abandoned this transfer, so no guest will get its copy.
     if (type === 'adopting' && !isCurrent) return;
     if (this.#runs(host.id, name))
       throw new Violation(TRANSFER_STOPPED, `${host.name} is ${type} ${path} of VM ${name}, whose guest runs`);
     if (isCurrent) this.#guest(name).transfer = transfer.index;
   }
 
+  /** Checks that a starting guest finds its last writes. */
   #found(host: ObservedHost, name: string, places: readonly PlaceContent[]): void {
     const guest = this.#guest(name);
     if (guest.transfer !== undefined && guest.transfer === this.#state()?.vm(name)?.volumeTransfer?.index)
@@ -210,7 +216,10 @@ export class OwnDataRules implements WorldObserver {
   }
 }
 
-/** Notes what a spec gives up: all data if it is disposable, and the files that a build lacks once it has proved itself. */
+/**
+ * Notes which data a spec gives up: all of it if the VM is disposable, and the paths that a build no longer has, once
+ * that build is ready.
+ */
 function trackSpec(guest: Guest, { spec, revision }: Vm): void {
   guest.isDisposable ||= spec.disposable === true;
   if (revision?.restores !== undefined) guest.rolledBackAt = revision.generation;

@@ -1,4 +1,7 @@
-/** Changes that wait. These rules keep their own record of what users have asked for, and look at the real guests. */
+/**
+ * Checks pending changes, which wait for a VM's next start or for its fencing watchdog. The checker keeps its own
+ * record of what users have asked for, and inspects the simulated guests.
+ */
 
 import type { Command } from '@n3x/core/machine/command';
 import { same } from '@n3x/core/machine/state/difference';
@@ -43,18 +46,18 @@ function isPowerRequest(command: Command | undefined, { name }: Vm): boolean {
   return (command?.type === 'vmRestart' || command?.type === 'vmSetPower') && command.name === name;
 }
 
-/** The rules. Users never ask for the same memory twice, so the memory tells which request a guest has. */
+/** Users never ask for the same memory size twice, so the size identifies which update a guest has. */
 export class PendingRules implements WorldObserver {
   readonly counts = { pendingTaken: 0, pendingCarried: 0, fencesOn: 0, fencesOff: 0, runningRestores: 0 };
   readonly #world: () => World;
-  /** The memory in MiB that waits, by the uid of its VM. */
+  /** The pending memory size in MiB, by the uid of its VM. */
   readonly #waiting = new Map<string, number>();
 
   constructor(world: () => World) {
     this.#world = world;
   }
 
-  /** Call this with the changes of each agreed entry. */
+  /** Call this with the changes of each committed entry. */
   applied(changes: readonly ObjectChange[], applied: AppliedProposal | undefined): void {
     const command = applied?.proposal.command;
     for (const { before, object } of changes) {
@@ -76,9 +79,9 @@ export class PendingRules implements WorldObserver {
     if (wantedSpec(vm).memoryMib !== spec.memoryMib)
       throw new Violation(PENDING_ARRIVES, `VM ${name} has lost the memory of its update`);
     const waits = vm.spec.memoryMib !== spec.memoryMib;
-    const hasOwnCause = !same(spec.source, wantedSpec(before).source);
+    const changesSource = !same(spec.source, wantedSpec(before).source);
     if (waits && restarts) throw new Violation(PENDING_ARRIVES, `VM ${name} restarts without its pending change`);
-    if (this.#waiting.get(uid) === spec.memoryMib && !waits && when === undefined && !hasOwnCause)
+    if (this.#waiting.get(uid) === spec.memoryMib && !waits && when === undefined && !changesSource)
       throw new Violation(
         PENDING_WAITS,
         `an update of VM ${name} that needs no restart has applied its pending change`,
@@ -127,7 +130,10 @@ export class PendingRules implements WorldObserver {
       throw new Violation(PENDING_WAITS, `${name} builds VM ${action.vm.name} with a pending change`);
   }
 
-  /** In the end only changes for a start still wait, and the watchdogs have exactly the guests that may fail over. */
+  /**
+   * Describes what has not settled. After the faults, only changes that need a start may still be pending, and the
+   * fencing watchdogs list exactly the guests that may fail over.
+   */
   whyNotSettled(state: ClusterState): string | undefined {
     for (const vm of state.vms()) {
       if (vm.stoppedForRestore !== undefined) return `VM ${vm.name} still waits for its restore`;

@@ -1,4 +1,7 @@
-/** S5 for moves between pools: of the two images of a volume, exactly one is the truth, and the other one goes. */
+/**
+ * Checks S5 for moves between pools: of the two images of a volume, exactly one is authoritative, and the other is
+ * removed.
+ */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
 import type { ObjectChange } from '@n3x/core/model/object';
@@ -66,7 +69,7 @@ export class PoolMoveRules implements WorldObserver {
     throw new Violation(TRUE_POOL, `the log leaves volume ${uid} in the pool ${pool}, but it is in ${newest.pool}`);
   }
 
-  /** The first move that has not ended, or has left something behind. */
+  /** Describes the first move that has not ended, or has left an image behind. */
   whyNotSettled(state: ClusterState): string | undefined {
     const all = [...[...state.vms()].flatMap(vmVolumes), ...state.table('volume').all()];
     for (const { uid, place, poolMove } of all) {

@@ -32,9 +32,15 @@ export const REPLICA_HOST_REPLACED = rule('S7 replica-host-replaced', {
   shows: ['entries', 'applies'],
 });
 
-/** The manual's time in ms after which a host is replaced, unless half of the VM's limit of loss is shorter. */
+/**
+ * The documented time in ms after which a replica host with a failed or full pool is replaced. Half of the VM's limit
+ * of loss applies instead if that is shorter.
+ */
 const GRACE_MS = 300_000;
-/** Rounds of replicas that the leader may request in spite of a due replacement. It may have decided them earlier. */
+/**
+ * Number of replica rounds that the leader may still request after a replacement is due, because it may have decided
+ * them earlier.
+ */
 const LATE_ROUNDS = 2;
 
 /** Simulated hosts have one pool. */
@@ -42,6 +48,7 @@ function failedSinceMs(host: Host | undefined): number | undefined {
   return host?.facts?.pools?.[0]?.failure?.sinceMs;
 }
 
+/** Returns since when the host has had no space for the VM's newest replica, or undefined. */
 function fullSinceMs(state: ClusterState, vm: Vm, hostId: number): number | undefined {
   const lines = vmVolumes(vm).map(lineOf);
   const [newest] = [...state.table('snapshot').all()]
@@ -51,7 +58,7 @@ function fullSinceMs(state: ClusterState, vm: Vm, hostId: number): number | unde
   return newest?.targets.find((one) => one.hostId === hostId && one.problem !== undefined)?.fullSinceMs;
 }
 
-/** A host that nothing speaks against. */
+/** Returns a healthy host that could take over the VM's replicas. */
 function spareHost(state: ClusterState, vm: Vm): Host | undefined {
   const { hostIds = [], full = [] } = vm.replication ?? {};
   const taken = [vmVolumes(vm)[0]?.place?.hostId, ...hostIds, ...full.map(({ hostId }) => hostId)];
@@ -110,7 +117,7 @@ export class PoolRules {
   #removed(hostId: number, uid: string): void {
     if (this.#delayed.delete(uid)) this.counts.removalsDelayed += 1;
     const machine = this.#view.hosts().find(({ id, isRetired }) => id === hostId && !isRetired);
-    // An empty image may appear after the report, if its creation had begun. The host removes it unasked.
+    // An empty image may appear after the report, if its creation had already begun. The host removes it by itself.
     if (machine === undefined || (machine.volumes.disk.images.get(uid)?.epoch ?? 0) === 0) return;
     throw new Violation(
       REMOVED_GONE,
@@ -118,12 +125,14 @@ export class PoolRules {
     );
   }
 
+  /** Checks that the VM gets no new volume or replica host in a failed pool. */
   #checkNew(state: ClusterState, before: Vm, vm: Vm): void {
     const old = before.replication?.hostIds ?? [];
     const now = vm.replication?.hostIds ?? [];
     const placed = vmVolumes(vm).flatMap(({ uid, place, created, origin }) => {
       const known = vmVolumes(before).find((one) => one.uid === uid);
-      // A volume that a user attaches is there already, and one that is made anew stays with its VM.
+      // An attached volume is on its host already, and a recreated volume stays with its VM. Neither is a new
+      // placement.
       const isNew =
         known === undefined
           ? created && origin !== undefined && place?.since === state.index
@@ -144,7 +153,10 @@ export class PoolRules {
     }
   }
 
-  /** The leader has requested a round at `atMs`, so it has looked at the hosts of this VM. */
+  /**
+   * Checks that a due replacement is not put off. The leader has requested a replica round at `atMs`, so it has looked
+   * at this VM's replica hosts.
+   */
   #requested(state: ClusterState, vm: Vm, atMs: number): void {
     const graceMs = Math.min(GRACE_MS, (vm.spec.maxLossSeconds ?? Number.POSITIVE_INFINITY) * 500);
     const stuck = vm.replication?.hostIds.find((id) => {

@@ -1,6 +1,6 @@
 /**
- * The promise of `vm protect`: until a user lifts it, the VM and its data stay. The code follows the accepted requests
- * and compares whole states, so it shares nothing with the guard in `apply`.
+ * Checks the promise of `vm protect`: the VM and its data stay until a user lifts the protection. It tracks the
+ * accepted requests and compares whole states, so it shares no code with the guard in the state machine's `apply`.
  */
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -18,7 +18,7 @@ export const STAYS_PROTECTED = rule('S7 protected', {
   shows: ['clients', 'applies'],
 });
 
-/** What a VM has had since it was protected. */
+/** The volumes and snapshots that a VM has had since it was protected. */
 interface Promised {
   readonly uid: string;
   readonly volumes: Map<string, VmVolume>;
@@ -51,6 +51,7 @@ export class ProtectedVmRules {
   }
 }
 
+/** Returns the protected VM. Throws if it is deleted, disposable, or about to be deleted by its set. */
 function keptVm(state: ClusterState, name: string, { uid }: Promised): Vm {
   const vm = state.vm(name);
   if (vm?.uid !== uid || vm.deleting) broken(name, 'it is deleted');
@@ -85,6 +86,7 @@ function checkVolumes(state: ClusterState, vm: Vm, { volumes, snapshots }: Promi
   }
 }
 
+/** Adds the VM's current volumes and snapshots to those that must stay. */
 function remember(state: ClusterState, vm: Vm, { volumes, snapshots }: Promised): void {
   const withData = (vm.volumes ?? []).filter(({ created, origin }) => created && origin === undefined);
   for (const volume of withData) volumes.set(volume.uid, volume);

@@ -29,7 +29,8 @@ export const COMMIT_QUORUM = rule('S1 commit-quorum', {
 });
 
 /** The state of a host at the last check. */
-interface Stood {
+interface LastSeen {
+  /** The term in which it leads, or 0. */
   readonly leads: Term;
   readonly commit: LogIndex;
   readonly confState: ConfState;
@@ -40,12 +41,12 @@ export class Quorums {
   readonly #hosts = new Map<NodeId, ObservedHost>();
   /** Voters that have granted their vote, by candidate and term. */
   readonly #votes = new Map<string, Set<NodeId>>();
-  readonly #stood = new Map<NodeId, Stood>();
+  readonly #lastSeen = new Map<NodeId, LastSeen>();
 
   /** The daemon of `host` restarts. */
   started(host: ObservedHost): void {
     this.#hosts.set(host.id, host);
-    this.#stood.delete(host.id);
+    this.#lastSeen.delete(host.id);
   }
 
   /** A message leaves `host`. */
@@ -58,12 +59,15 @@ export class Quorums {
     this.#votes.set(key, voters.add(host.id));
   }
 
-  /** A host has the state `status` and the log `log`. `known` is the highest index known to be committed before. */
+  /**
+   * Checks a host that has just won an election, or has advanced its commit index as leader. `known` is the highest
+   * index that was known to be committed before.
+   */
   settled(host: ObservedHost, status: LoopStatus, log: LogView, known: LogIndex): void {
     const { role, term, commitIndex, confState } = status;
-    const before = this.#stood.get(host.id);
+    const before = this.#lastSeen.get(host.id);
     const leads = role === 'leader' ? term : 0;
-    this.#stood.set(host.id, { leads, commit: commitIndex, confState });
+    this.#lastSeen.set(host.id, { leads, commit: commitIndex, confState });
     if (leads === 0) return;
     // A configuration change may have taken effect since, so either configuration may have counted.
     const configurations = before === undefined ? [confState] : [confState, before.confState];

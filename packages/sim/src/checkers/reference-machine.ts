@@ -95,7 +95,10 @@ export class ReferenceMachine {
   readonly #hashes = new Map<LogIndex, string>();
   readonly #configuration: RawNode;
   readonly #requests = new Map<string, Request>();
-  /** Request ids of the entries with an outdated permit, by index. Such a request may still get another result. */
+  /**
+   * Request ids of the entries that were refused because rights had changed since a host allowed them, by index. Such a
+   * request may still get another result.
+   */
   readonly #outdated = new Map<LogIndex, string>();
   readonly #acknowledged: { host: ObservedHost; requestId: string; result: CommandResult }[] = [];
 
@@ -146,7 +149,7 @@ export class ReferenceMachine {
     if (this.#acknowledged.length === 0) return;
     // A client may ask another host from within an answer. That host then settles before the one that has answered.
     for (const acknowledged of this.#acknowledged.splice(0)) {
-      if (acknowledged.host === host || acknowledged.result.index <= this.#state.index) this.#judge(acknowledged);
+      if (acknowledged.host === host || acknowledged.result.index <= this.#state.index) this.#checkAnswer(acknowledged);
       else this.#acknowledged.push(acknowledged);
     }
   }
@@ -163,14 +166,14 @@ export class ReferenceMachine {
       const { confState } = this.#configuration.applyConfChange(entry.change);
       this.#step(applyConfState(this.#state, index, confState).objectChanges);
     } else if (entry.data.length === 0) applyEmpty(this.#state, index);
-    else this.#propose(entry.data, entry);
+    else this.#applyProposal(entry.data, entry);
     this.#hashes.set(index, this.#state.hash());
     this.#hashes.delete(index - HASHES_KEPT);
     this.#outdated.delete(index - HASHES_KEPT);
     if (index % RECOUNT_EVERY === 0) this.recount();
   }
 
-  #propose(data: Uint8Array, { index, term }: Entry): void {
+  #applyProposal(data: Uint8Array, { index, term }: Entry): void {
     const decoded = this.#codec.proposal(data, ALL_FORMATS);
     if (!decoded.ok) throw new Violation(NO_MALFORMED_ENTRY, `entry ${index}: ${decoded.message}`);
     const { proposal } = decoded;
@@ -201,7 +204,7 @@ export class ReferenceMachine {
     if (found.length > 0) throw new Violation(INVARIANTS, `at index ${this.#state.index}: ${found.join('; ')}`);
   }
 
-  #judge({
+  #checkAnswer({
     host: { id, name: host },
     requestId,
     result,

@@ -1,4 +1,4 @@
-/** No controller and no worker fills the log with a command that is refused. */
+/** Checks that no controller or worker floods the log by repeating a command that is refused. */
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 import type { AppliedProposal } from './reference-machine.ts';
@@ -9,10 +9,13 @@ export const REFUSED_WAITS = rule('refused-work-waits', {
   shows: ['applies'],
 });
 
-/** Maximum number of refusals of one command within so many ms. */
+/** Maximum number of refusals of one command within `WINDOW_MS`. */
 const REPEATS_MAX = 20;
 const WINDOW_MS = 5_000;
-/** The request id of a loop's own command. The group names the host and its start. */
+/**
+ * Matches the request id of a command that a daemon proposes by itself. The group identifies the host and the start of
+ * its daemon.
+ */
 const OWN_REQUEST = /^(h\d+\.[^:]+)\.\d+$/;
 
 /** Counts the refusals of each command, in all workloads. */

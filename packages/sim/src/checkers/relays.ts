@@ -1,4 +1,7 @@
-/** In a large cluster, the leader has no connections to agents, and does not replicate to them. */
+/**
+ * Checks relays. In a large cluster, the leader has no connections to agents, and does not replicate to them. A rollout
+ * gives the agents time to reconnect to a server before it takes the next one.
+ */
 
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -16,7 +19,7 @@ export const ROLLOUT_RELAYS = rule('S6 rollout-relays', {
   shows: ['entries', 'applies'],
 });
 
-/** That time in ms per agent, less the drift of a leader's clock. */
+/** Minimum pause between two servers of a rollout, in ms per agent. It allows for the drift of the leader's clock. */
 const PAUSE_MS = 80;
 
 /** Watches who sends what to agents. */
@@ -70,8 +73,9 @@ export class RelayRules implements WorldObserver {
   }
 
   /**
-   * Without faults, each agent gets to a relay and a spare. The leader is one of them only if it is needed. Links that stall
-   * keep driving agents on, so they need not all be there at the same moment.
+   * Describes an agent whose connections have not settled. Without faults, each agent ends up connected to a relay and
+   * a spare, and uses the leader only if it must. Stalled links keep making agents switch, so each agent needs to reach
+   * that state only once.
    */
   whyNotSettled({ leader, network }: World, state: ClusterState): string | undefined {
     if (leader === undefined || state.hostCount <= this.#directHosts || !inForce(state, 6)) return undefined;

@@ -1,4 +1,7 @@
-/** S3: a removed host that returns starts no VM once a member has refused it, and no member takes itself for removed. */
+/**
+ * Checks S3 for removed hosts: one that returns starts no VM once a member has refused it, and no member wrongly
+ * believes that it was removed.
+ */
 import type { LoopInput } from '@n3x/core/loop/input';
 import type { LoopStatus } from '@n3x/core/loop/status';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -14,11 +17,14 @@ export const REMOVED_HOSTS = rule('S3 removed-hosts', {
   shows: ['applies'],
 });
 
-/** Watches what hosts make of refusals. */
+/** Watches how hosts react when a member refuses their connection. */
 export class RemovedHosts implements WorldObserver {
   readonly counts = { refusedWithVms: 0, toldOfRemoval: 0 };
   readonly #agreed: () => ClusterState | undefined;
-  /** The members that have refused each host in this run of its daemon. A crash may set such a member back. */
+  /**
+   * The members that have refused each host since its daemon started. A member that accepts the host later is dropped,
+   * because a crash may have set its state back.
+   */
   readonly #refusers = new Map<ObservedHost, Set<number>>();
   readonly #told = new Set<ObservedHost>();
 

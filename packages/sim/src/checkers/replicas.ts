@@ -1,9 +1,9 @@
 /**
- * S5 for replicas. The volumes that a failover or a restore replaces stay until a user deletes them. A VM that had a
- * replica keeps one. `failovers.ts` judges each failover.
+ * Checks S5 for replicas. The volumes that a failover or a restore replaces stay until a user deletes them. A VM that
+ * had a replica keeps one. `failovers.ts` checks each failover.
  *
- * `snapshots.ts` checks that holders really have their snapshots, and `volume-data.ts` that a VM starts with the data of
- * the snapshot that the log names.
+ * `snapshots.ts` checks that holders really have their snapshots, and `volume-data.ts` that a VM starts with the data
+ * of the snapshot that the log names.
  */
 import type { Command, Proposal } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -13,7 +13,7 @@ import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import { lineOf, madeAt } from '@n3x/core/model/volume/volume';
 import { type ObservedHost, Violation, type VolumeEvent, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
-import type { FailoverRules, Usable } from './failovers.ts';
+import type { FailoverRules, UsableReplica } from './failovers.ts';
 import type { DataWorld } from './snapshots.ts';
 import { VOLUME_DATA } from './volume-data.ts';
 
@@ -55,15 +55,15 @@ export function replicasOf(state: ClusterState, vm: Vm): Snapshot[] {
     .sort((a, b) => snapshotIndex(b.id) - snapshotIndex(a.id));
 }
 
-/** Commands with which a user gives up the replicas of a VM, because it gets other data. */
-const OTHER_DATA: ReadonlySet<Command['type']> = new Set([
+/** Commands that change a VM's volumes, so that the user gives up its replicas. */
+const DROPS_REPLICAS: ReadonlySet<Command['type']> = new Set([
   ...(['volumeAttach', 'volumeCreate', 'volumeDetach', 'volumeRecreate', 'volumeRestore', 'vmRestore'] as const),
 ]);
 
 /** A replica, as the log knows it. */
-interface Known extends Usable {
+interface KnownReplica extends UsableReplica {
   readonly holders: readonly number[];
-  /** False while each holder says that it does not find it. */
+  /** False while every holder reports it as missing. */
   readonly isFound: boolean;
 }
 
@@ -73,7 +73,7 @@ export class ReplicaRules implements WorldObserver {
   readonly #view: DataWorld;
   readonly #failovers: FailoverRules;
   /** The replicas of each VM before the entry, by its uid. */
-  #known = new Map<string, readonly Known[]>();
+  #known = new Map<string, readonly KnownReplica[]>();
   /** Replaced volumes that no user has deleted. */
   readonly #replaced = new Set<string>();
 
@@ -101,7 +101,7 @@ export class ReplicaRules implements WorldObserver {
       const isNew = (uid: string) => !vmVolumes(before).some((old) => old.uid === uid);
       const isReplaced = vmVolumes(vm).some(({ uid, origin }) => isNew(uid) && origin !== undefined);
       if (!isReplaced || command?.type === 'volumeAttach') continue;
-      this.#replaces(state, before, vm);
+      this.#checkReplacement(state, before, vm);
       if (command?.type === 'volumeRestore' || command?.type === 'vmRestore') this.counts.restores += 1;
       else this.#failovers.failedOver(state, before, vm, this.#usable(vm), proposal);
     }
@@ -122,8 +122,8 @@ export class ReplicaRules implements WorldObserver {
     if (vm !== undefined) this.#failovers.refused(state, vm, command.snapshot, this.#usable(vm), proposal);
   }
 
-  /** Each new volume gets the data of the one whose place it takes. */
-  #replaces(state: ClusterState, before: Vm, vm: Vm): void {
+  /** Checks that each new volume gets the data of the volume that it replaces, and records the replaced volumes. */
+  #checkReplacement(state: ClusterState, before: Vm, vm: Vm): void {
     for (const old of vmVolumes(before)) {
       const { uid, origin } = vmVolumes(vm).find(({ name }) => name === old.name) ?? {};
       if (uid === old.uid) continue;
@@ -139,10 +139,11 @@ export class ReplicaRules implements WorldObserver {
   }
 
   /** The replicas that a VM could use before the entry, the newest first. */
-  #usable({ uid }: Vm): Usable[] {
+  #usable({ uid }: Vm): UsableReplica[] {
     return this.#known.get(uid)?.filter(({ isFound }) => isFound) ?? [];
   }
 
+  /** Checks that no VM has lost its last replica, and records each VM's replicas for the next entry. */
   #checkRemains(state: ClusterState, command: Command | undefined): void {
     const before = this.#known;
     this.#known = new Map();
@@ -154,9 +155,9 @@ export class ReplicaRules implements WorldObserver {
         isFound: otherHolders(state, vm, snapshot).some(({ missing }) => missing !== true),
       }));
       this.#known.set(vm.uid, replicas);
-      if (replicas.length > 0 || !wantsReplicas(vm) || (command !== undefined && OTHER_DATA.has(command.type)))
+      if (replicas.length > 0 || !wantsReplicas(vm) || (command !== undefined && DROPS_REPLICAS.has(command.type)))
         continue;
-      // A user's update or adoption has given it a further volume.
+      // A user's update or adoption has just added a volume, which no replica has yet.
       if (vmVolumes(vm).some(({ uid, declared, origin }) => declared && !origin && madeAt(uid) === state.index))
         continue;
       const home = vmVolumes(vm)[0]?.place?.hostId;

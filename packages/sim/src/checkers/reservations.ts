@@ -1,4 +1,7 @@
-/** S4 and L2 for VMs that release their vCPUs and memory while they are stopped. */
+/**
+ * Checks S4 and L2 for stopped VMs that release their *room*: the vCPUs and memory that are reserved for them on their
+ * host.
+ */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { hostCapacity } from '@n3x/core/model/host/host';
 import type { ObjectChange } from '@n3x/core/model/object';
@@ -28,7 +31,7 @@ export const SIZE_COUNTED = rule('S8 size-counted', {
   shows: ['applies'],
 });
 
-/** Whether a user wants the VM to hold its room. */
+/** Whether the VM must keep its vCPUs and memory reserved. */
 function mustHold({ cluster }: ClusterState, { spec, power, status }: Vm): boolean {
   if (spec.reserve === true || cluster?.settings.reserveStopped !== false) return true;
   return power === 'running' && status.halt === undefined;
@@ -38,7 +41,7 @@ function mustHold({ cluster }: ClusterState, { spec, power, status }: Vm): boole
 export class ReservationRules implements WorldObserver {
   readonly counts = { roomReleased: 0, roomRegained: 0, startsThatWait: 0, startsElsewhere: 0, shrunkWhileStopped: 0 };
   readonly #state: () => ClusterState | undefined;
-  /** By host and uid. */
+  /** The running guests, by host and uid. */
   readonly #guests = new Map<ObservedHost, Map<string, DriverVm>>();
 
   constructor(state: () => ClusterState | undefined) {
@@ -95,7 +98,7 @@ export class ReservationRules implements WorldObserver {
     if (!runs) this.#guests.get(host)?.delete(uid);
   }
 
-  /** A stopped VM that holds more than it should. */
+  /** Reports a host whose VMs reserve more memory than they should. */
   whyNotSettled(state: ClusterState): string | undefined {
     for (const host of state.hosts()) {
       const vms = [...state.vmsOnHost(host.id)];

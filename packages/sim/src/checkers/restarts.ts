@@ -1,7 +1,7 @@
 /**
- * The promises of restart policies. A VM whose process ended on its own restarts only as often as its policy allows,
- * whatever happens to the daemons, until a user requests another start. A VM that must not restart according to the log
- * does not start on any host. Checked when processes begin and end, using the driver's orders.
+ * Checks restart policies. A VM whose process exited by itself restarts only as often as its policy allows, whatever
+ * happens to the daemons, until a user requests another start. A VM that the log says must not restart does not start
+ * on any host. The check runs when processes start and end, using the driver's orders.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { restartOf } from '@n3x/core/model/vm/care';
@@ -18,14 +18,14 @@ export const RESTART_POLICY = rule('restart-policy', {
   shows: ['clients', 'applies'],
 });
 
-/** The request that a process was started for, and how often it has ended on its own since. */
-interface Wish {
+/** The request that a process was started for, and how often the process has exited by itself since. */
+interface StartRequest {
   readonly key: string;
   readonly generation: number;
   readonly restarts: number;
   readonly policy: 'always' | 'on-failure' | 'never';
   readonly maxRestarts: number;
-  /** Number of ends without an order that no ordered stop has followed. */
+  /** Number of unordered exits since the last ordered stop. */
   ends: number;
   /** Whether the policy allows no restart after its last end. */
   isOver: boolean;
@@ -35,13 +35,13 @@ interface Wish {
 export class RestartRules implements WorldObserver {
   readonly #state: () => ClusterState | undefined;
   /** By host and VM. */
-  readonly #wishes = new Map<string, Wish>();
-  /** Requests that were over at some time: the VM, its generation, and its restart count when the process started. */
-  readonly #over = new Map<string, { readonly generation: number; readonly restarts: number }[]>();
+  readonly #requests = new Map<string, StartRequest>();
+  /** By the uid of the VM, the start requests whose policy has at some time allowed no further restart. */
+  readonly #exhausted = new Map<string, { readonly generation: number; readonly restarts: number }[]>();
   #restarts = 0;
   #halts = 0;
 
-  /** `state` returns the agreed state of the cluster. */
+  /** `state` returns the committed state of the cluster. */
   constructor(state: () => ClusterState | undefined) {
     this.#state = state;
   }
@@ -53,7 +53,7 @@ export class RestartRules implements WorldObserver {
 
   /** Why a halted VM should not be halted. Undefined when it may be. */
   whyNotHalted(vm: Vm): string | undefined {
-    const over = this.#over.get(vm.uid) ?? [];
+    const over = this.#exhausted.get(vm.uid) ?? [];
     const may = over.some(
       ({ generation, restarts }) => generation >= requestedGeneration(vm) && restarts === vm.restarts,
     );
@@ -68,7 +68,7 @@ export class RestartRules implements WorldObserver {
 
   #started(host: ObservedHost, at: string, { vm, restarts }: Extract<VmCourse, { type: 'started' }>): void {
     const key = `${vm.generation}/${restarts}/${vm.epoch}`;
-    const before = this.#wishes.get(at);
+    const before = this.#requests.get(at);
     const { policy, maxRestarts } = restartOf(vm.spec);
     const wanted = `VM ${vm.name}, restart ${policy}, at most ${maxRestarts},`;
     if (before?.key === key) {
@@ -78,7 +78,7 @@ export class RestartRules implements WorldObserver {
       }
       if (before.ends > 0) this.#restarts++;
     } else {
-      this.#wishes.set(at, { key, generation: vm.generation, restarts, policy, maxRestarts, ends: 0, isOver: false });
+      this.#requests.set(at, { key, generation: vm.generation, restarts, policy, maxRestarts, ends: 0, isOver: false });
     }
     const agreed = this.#state()?.vm(vm.name);
     const { epoch } = agreed?.assignment ?? {};
@@ -88,7 +88,7 @@ export class RestartRules implements WorldObserver {
   }
 
   #ended(at: string, { uid, cause, code }: Extract<VmCourse, { type: 'ended' }>): void {
-    const wish = this.#wishes.get(at);
+    const wish = this.#requests.get(at);
     if (wish === undefined) return;
     if (cause === 'order') {
       wish.ends = 0;
@@ -99,6 +99,6 @@ export class RestartRules implements WorldObserver {
     wish.isOver = wish.policy === 'never' || (wish.policy === 'on-failure' && code === 0);
     if (!wish.isOver && wish.ends <= wish.maxRestarts) return;
     this.#halts++;
-    this.#over.set(uid, [...(this.#over.get(uid) ?? []), wish]);
+    this.#exhausted.set(uid, [...(this.#exhausted.get(uid) ?? []), wish]);
   }
 }

@@ -1,4 +1,7 @@
-/** S8 for restores in place. This compares the end of each job with what the hosts have written, and with their guests. */
+/**
+ * Checks S8 for restores in place. It compares the outcome of each job with what the hosts have really written, and
+ * with their guests.
+ */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { BackupJob, Replaces } from '@n3x/core/model/backup/backup-job';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
@@ -13,7 +16,7 @@ export const RESTORED_IN_PLACE = rule('S8 restored-in-place', {
   shows: ['clients', 'applies'],
 });
 
-/** What is true when a job ends. */
+/** The facts at the moment when a job ends. */
 export interface RestoreScene {
   readonly state: ClusterState;
   /** The VM before the entry; undefined if the entry has not changed it. */
@@ -56,7 +59,7 @@ function whyNotUndone({ volumes }: Replaces, { state }: RestoreScene): string | 
   return left && `still has the new volume ${left.uid}`;
 }
 
-/** Throws a `Violation` unless a job that has just ended tells the truth. */
+/** Throws a `Violation` unless the outcome of a job that has just ended matches the VM's volumes. */
 export function checkRestoredInPlace({ name, state }: BackupJob, replaces: Replaces, scene: RestoreScene): void {
   const why = (state === 'done' ? whyNotRestored : whyNotUndone)(replaces, scene);
   if (why !== undefined)

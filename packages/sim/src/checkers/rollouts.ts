@@ -1,6 +1,7 @@
 /**
- * S6: a rollout never takes more hosts than its limit, never takes a voter that the cluster cannot spare, and ends with
- * every touched host updated or returned. Checked on the machines themselves, not on what they report.
+ * Checks S6: a rollout never takes more hosts out of service than its limit, never takes a voter that the cluster
+ * cannot spare, and ends with every touched host updated or rolled back. It inspects the simulated machines, not their
+ * reports. Each `need…` function throws a `Violation` unless its condition holds.
  */
 
 import { inForce } from '@n3x/core/machine/in-force';
@@ -78,12 +79,15 @@ const NOTICED_MS = 30_000;
 /** The parts of the world that these rules look at. */
 export interface RolloutView {
   nowMs(): number;
-  /** The agreed state. */
+  /** The committed state. */
   state(): ClusterState | undefined;
   host(id: number): SimulatedHost | undefined;
 }
 
-/** The name of a rollout's flake. A commit has none, and the rules of follows compare its systems with the branch. */
+/**
+ * Returns the name of a rollout's simulated flake. Undefined for the rollout of a commit, which `follows.ts` compares
+ * with the branch instead.
+ */
 function labelOf(spec: Rollout['spec'] | undefined): string | undefined {
   return spec?.flake?.startsWith('sim:') === true ? spec.flake.slice('sim:'.length) : undefined;
 }
@@ -91,13 +95,13 @@ function labelOf(spec: Rollout['spec'] | undefined): string | undefined {
 /** Checks the changes of NixOS systems. */
 export class RolloutRules implements WorldObserver {
   readonly #view: RolloutView;
-  /** Tokens of changes that affect a machine, with the machine. */
+  /** The machines that are changing their system now, by the token of the change. */
   readonly #changing = new Map<number, ObservedHost>();
   readonly #downSinceMs = new Map<number, number>();
   readonly #states = new Map<string, string>();
   /** The revision that the first host of a rollout has built. */
   readonly #revisions = new Map<string, string>();
-  /** Records of hosts that are drained for a rollout. */
+  /** The hosts that are drained for a rollout, as `ROLLOUT.HOST_ID`. */
   readonly #drained = new Set<string>();
   /** Tokens of the changes whose end was checked. */
   readonly #over = new Set<number>();
@@ -108,7 +112,7 @@ export class RolloutRules implements WorldObserver {
     this.#view = view;
   }
 
-  /** Numbers of updated and returned hosts. */
+  /** Numbers of updated and rolled-back hosts. */
   get counts(): Readonly<Record<string, number>> {
     return { hostsUpdated: this.#updated, hostsReturned: this.#returned };
   }
@@ -128,7 +132,7 @@ export class RolloutRules implements WorldObserver {
     this.#changing.set(token, host);
     needLongerLease(this.#view.host(host.id), token);
     needFirstHook(this.#view.host(host.id), token);
-    this.#shared();
+    this.#checkSharedSlots();
     const state = this.#view.state();
     for (const rollout of state?.table('rollout').all() ?? []) {
       const tokens = rollout.hosts.flatMap(
@@ -149,8 +153,11 @@ export class RolloutRules implements WorldObserver {
     }
   }
 
-  /** Hosts and clients together never have more than the slots of a lock. Hosts count by their steps and machines. */
-  #shared(): void {
+  /**
+   * Checks that the hosts of rollouts and the clients of a lock together do not exceed its slots. A host counts if its
+   * step in the log or its machine says that it is busy.
+   */
+  #checkSharedSlots(): void {
     const state = this.#view.state();
     const away = new Map<string, { readonly slots: number; readonly hosts: Set<number> }>();
     for (const { name, spec, hosts } of state?.table('rollout').all() ?? []) {
@@ -180,20 +187,20 @@ export class RolloutRules implements WorldObserver {
 
   /** Processes the changes of one entry. Throws `Violation`. */
   applied(changes: readonly ObjectChange[]): void {
-    if (changes.some(({ kind }) => kind === 'lock' || kind === 'rollouthost')) this.#shared();
+    if (changes.some(({ kind }) => kind === 'lock' || kind === 'rollouthost')) this.#checkSharedSlots();
     for (const { object, index } of changes) {
-      if (object?.kind === 'rollout') this.#track(object);
+      if (object?.kind === 'rollout') this.#checkRollback(object);
       if (object?.kind !== 'rollouthost' || object.modifiedIndex !== index) continue;
-      this.#cordoned(object);
-      this.#builtAs(object);
-      if (object.step === 'switching' && object.token === index) this.#taken(object);
+      this.#checkUndrained(object);
+      this.#checkRevision(object);
+      if (object.step === 'switching' && object.token === index) this.#checkTurnStart(object);
       else if (object.token !== undefined && ['updated', 'returned', 'tried'].includes(object.step))
-        this.#ended(object, object.token);
+        this.#checkTurnEnd(object, object.token);
     }
   }
 
-  /** All hosts of a rollout build the same revision of its flake. */
-  #builtAs({ rollout, host, to, back }: RolloutHost): void {
+  /** Checks that all hosts of a rollout build the same revision of its flake. */
+  #checkRevision({ rollout, host, to, back }: RolloutHost): void {
     const { createdIndex, spec } = this.#view.state()?.table('rollout').get(rollout) ?? {};
     if (to === undefined || back === true || labelOf(spec) === undefined) return;
     const revision = to.slice(to.lastIndexOf('-') + 1);
@@ -204,8 +211,8 @@ export class RolloutRules implements WorldObserver {
     throw new Violation(ROLLOUT_REVISION, `${host} has built ${revision} for ${rollout}, and another host ${first}`);
   }
 
-  /** A host that was drained for its rollout takes VMs again after its part. */
-  #cordoned({ rollout, hostId, host, drained, step }: RolloutHost): void {
+  /** Checks that a host which was drained for a rollout accepts VMs again after its turn. */
+  #checkUndrained({ rollout, hostId, host, drained, step }: RolloutHost): void {
     const key = `${rollout}.${hostId}`;
     if (drained === true) this.#drained.add(key);
     else if (!isTaken({ step }) && this.#drained.delete(key) && this.#view.state()?.host(hostId)?.drain !== undefined) {
@@ -213,8 +220,10 @@ export class RolloutRules implements WorldObserver {
     }
   }
 
-  /** A rollout that was taken back leaves no host on its new system, unless the host could not leave it. */
-  #track({ name, state, hosts }: Rollout): void {
+  /**
+   * Checks that a rollout which was rolled back leaves no host on its new system, unless that host could not leave it.
+   */
+  #checkRollback({ name, state, hosts }: Rollout): void {
     const before = this.#states.get(name);
     this.#states.set(name, state);
     if (before !== 'returning' || state !== 'aborted') return;
@@ -227,7 +236,11 @@ export class RolloutRules implements WorldObserver {
     }
   }
 
-  #taken({ rollout, hostId, host, to, back }: RolloutHost): void {
+  /**
+   * Checks a host that begins to switch: no unaccepted failure precedes it, its system is from the rollout's flake, and
+   * the cluster can spare its vote.
+   */
+  #checkTurnStart({ rollout, hostId, host, to, back }: RolloutHost): void {
     const state = this.#view.state();
     const { spec, accepted = [], hosts = [], state: now } = state?.table('rollout').get(rollout) ?? {};
     const failed = hosts
@@ -257,8 +270,8 @@ export class RolloutRules implements WorldObserver {
     );
   }
 
-  /** The machine starts the system that its report names, also after a power cut. */
-  #ended({ hostId, host, step, back, from, to, ill }: RolloutHost, token: number): void {
+  /** Checks that the machine runs the system that its report names, and would also boot it after a power cut. */
+  #checkTurnEnd({ hostId, host, step, back, from, to, ill }: RolloutHost, token: number): void {
     const systems = this.#view.host(hostId)?.system.systems;
     if (systems === undefined || this.#over.has(token)) return;
     this.#over.add(token);
@@ -279,7 +292,7 @@ export class RolloutRules implements WorldObserver {
   }
 }
 
-/** A machine with hooks changes only after the first one has succeeded, unless its rollout is taken back. */
+/** Checks that a machine with hooks changes only after the first hook has succeeded, unless it is being rolled back. */
 function needFirstHook(host: SimulatedHost | undefined, token: number): void {
   if (host?.system.hooks.exist !== true || host.system.hooks.service === 'out') return;
   const all = [...(host.loop?.state.table('rollouthost').all() ?? [])];
@@ -287,7 +300,10 @@ function needFirstHook(host: SimulatedHost | undefined, token: number): void {
   throw new Violation(ROLLOUT_HOOKS, `${host.name} changes, and no hook has taken it out of service`);
 }
 
-/** A hook takes time. So a machine with one begins no reboot that, by its own state, a set cannot spare any more. */
+/**
+ * Checks that a machine with hooks begins no reboot while, by its own state, a set cannot spare one of its VMs. A hook
+ * takes time, so the set may have lost members meanwhile.
+ */
 function needSpareAfterHook(host: SimulatedHost | undefined, token: number): void {
   const state = host?.loop?.state;
   if (host?.system.hooks.exist !== true || state === undefined || !inForce(state, 6)) return;
@@ -298,7 +314,10 @@ function needSpareAfterHook(host: SimulatedHost | undefined, token: number): voi
     throw new Violation(ROLLOUT_HOOKS, `${host.name} begins to reboot with ${needed.name}, which its set needs`);
 }
 
-/** A live switch may interrupt the network, so it begins only under a longer lease if a guest depends on one. */
+/**
+ * Checks that a host with fenced guests begins a live switch only under an extended lease, because the switch may
+ * interrupt the network.
+ */
 function needLongerLease(host: SimulatedHost | undefined, token: number): void {
   const state = host?.loop?.state;
   if (host === undefined || state === undefined || !inForce(state, 6) || !host.fence.holds) return;
@@ -325,7 +344,7 @@ export function whyRolloutsNotDone(
       continue;
     }
     if (now !== 'paused' && now !== 'planned') return `rollout ${name} is ${now}`;
-    // A pause holds for a host that is draining.
+    // A draining host waits while its rollout is paused.
     const busy = taken.find(
       ({ step }) => step === 'switching' || step === 'keeping' || (step === 'draining' && now !== 'paused'),
     );

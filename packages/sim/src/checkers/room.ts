@@ -1,5 +1,6 @@
 /**
- * Whether a pending VM could have a host. This checks VM by VM and rule by rule, without the scheduler's own numbers.
+ * Works out whether a pending VM could be placed, and whether a VM could leave a drained host. It checks VM by VM and
+ * rule by rule, without the scheduler's own numbers.
  */
 
 import { findProject } from '@n3x/core/machine/project/find';
@@ -19,12 +20,15 @@ function isShielded(state: ClusterState, other: Vm, vm: Vm): boolean {
   return project !== projectOf(vm.name) && Object.values(quotas).some((quota) => (quota?.guaranteed ?? 0) > 0);
 }
 
-/** Whether a VM has a label from the point of view of `seer`. Labels of other projects do not count. */
-function hasLabel(vm: Vm, seer: Vm, pair: string): boolean {
-  return projectOf(vm.name) === projectOf(seer.name) && hasPair(vm.spec.labels, pair);
+/**
+ * Whether `vm` has the label `pair`, as seen by the placement rules of the VM in the second argument. Labels in other
+ * projects do not count.
+ */
+function hasLabel(vm: Vm, viewer: Vm, pair: string): boolean {
+  return projectOf(vm.name) === projectOf(viewer.name) && hasPair(vm.spec.labels, pair);
 }
 
-/** Whether `vm` and the VMs in one place respect all limits that any of them sets there. */
+/** Whether `vm` and the `others` on one host or in one zone respect all limits that any of them sets there. */
 function keepsLimits(vm: Vm, others: readonly Vm[], per: 'host' | 'zone'): boolean {
   const all = [...others, vm];
   return all.every((owner) =>
@@ -49,7 +53,7 @@ export function hasRoom(vm: Vm, host: Host, others: readonly Vm[]): boolean {
 }
 
 /** Whether `host` would accept `vm` if only the VMs selected by `stays` remained on it. */
-function takes(state: ClusterState, vm: Vm, host: Host, stays: (other: Vm) => boolean): boolean {
+function canTake(state: ClusterState, vm: Vm, host: Host, stays: (other: Vm) => boolean): boolean {
   const { placement, labels } = vm.spec;
   if (placement.host !== undefined && placement.host !== host.name) return false;
   if (host.cordonedSinceMs !== undefined || host.facts === undefined) return false;
@@ -81,7 +85,7 @@ export function whyNeedNotStay(state: ClusterState, vm: Vm, living: readonly Hos
   if (!isDisposable(vm) || vm.spec.failover === 'stay') return undefined;
   if (vm.power === 'stopped') return 'it is not running';
   for (const host of living) {
-    if (host.id !== vm.assignment?.hostId && takes(state, vm, host, () => true))
+    if (host.id !== vm.assignment?.hostId && canTake(state, vm, host, () => true))
       return `${host.name} has capacity for it`;
   }
   return undefined;
@@ -91,10 +95,10 @@ export function whyNeedNotStay(state: ClusterState, vm: Vm, living: readonly Hos
 export function whyNeedNotWait(state: ClusterState, vm: Vm, living: readonly Host[]): string | undefined {
   if (vm.spec.placement.strategy === 'manual') return undefined;
   for (const host of living) {
-    if (takes(state, vm, host, () => true)) return `${host.name} has capacity for it`;
+    if (canTake(state, vm, host, () => true)) return `${host.name} has capacity for it`;
     const stays = (other: Vm) =>
       vmPriority(other) >= vmPriority(vm) || !isDisposable(other) || isShielded(state, other, vm);
-    if (takes(state, vm, host, stays)) return `it could preempt less important VMs on ${host.name}`;
+    if (canTake(state, vm, host, stays)) return `it could preempt less important VMs on ${host.name}`;
   }
   return undefined;
 }

@@ -68,7 +68,7 @@ export class SafetyCheckers implements WorldObserver {
 
   readonly #applied: Watch;
 
-  /** `codec` decodes the hosts' writes. `applied` is called with the changes of each agreed entry. */
+  /** `codec` decodes the hosts' writes. `applied` is called with the changes of each committed entry. */
   constructor(codec: StateCodec, applied: Watch = () => undefined) {
     this.#codec = codec;
     this.#applied = applied;
@@ -95,8 +95,8 @@ export class SafetyCheckers implements WorldObserver {
         this.locks.applied(changes);
         this.addresses.applied(changes);
         this.sets.applied(changes);
-        const isLeaders = proposal?.proposal.command.type === 'rolloutControl';
-        if (this.#reference !== undefined) this.#upkeep.applied(changes, this.#reference.state, isLeaders);
+        const isRolloutControl = proposal?.proposal.command.type === 'rolloutControl';
+        if (this.#reference !== undefined) this.#upkeep.applied(changes, this.#reference.state, isRolloutControl);
         if (this.#reference !== undefined) this.#moved.applied(changes, this.#reference.state);
         if (this.#reference !== undefined) this.#protected.applied(this.#reference.state, proposal);
         this.sources.applied(changes);
@@ -139,7 +139,7 @@ export class SafetyCheckers implements WorldObserver {
     if (loop === undefined) return;
     this.#alarms.settled(host);
     const before = this.#seen.get(host.id);
-    if (before?.loop === loop && unmoved(before.status, status)) return;
+    if (before?.loop === loop && isSameProgress(before.status, status)) return;
     this.#seen.set(host.id, { loop, status });
     this.elections.settled(host, status);
     this.#quorums.settled(host, status, this.views.of(host), this.#committed?.lastIndex ?? 0);
@@ -148,6 +148,6 @@ export class SafetyCheckers implements WorldObserver {
   }
 }
 
-function unmoved(a: LoopStatus, b: LoopStatus): boolean {
+function isSameProgress(a: LoopStatus, b: LoopStatus): boolean {
   return a.role === b.role && a.term === b.term && a.commitIndex === b.commitIndex && a.appliedIndex === b.appliedIndex;
 }

@@ -1,4 +1,4 @@
-/** L2 for hardware revisions: a guest meets other devices only because its spec names them. */
+/** Checks L2 for hardware revisions: a guest's virtual hardware changes only if its spec names another revision. */
 
 import { hardwareOf, NEWEST_HARDWARE } from '@n3x/core/model/vm/hardware-revision';
 import type { DriverVm } from '@n3x/core/ports/driver';
@@ -16,7 +16,7 @@ export const SAME_HARDWARE = rule('L2 same-hardware', {
 export class SameHardware {
   readonly #created = new Map<string, number>();
 
-  /** A VM is new, in a cluster with the newest command format. */
+  /** Records the hardware revision of a new VM, in a cluster with the newest command format. */
   created({ uid, spec: { source } }: Pick<DriverVm, 'uid' | 'spec'>): void {
     if (source.kind === 'inline') this.#created.set(uid, source.hardware ?? NEWEST_HARDWARE);
   }

@@ -1,4 +1,7 @@
-/** S8: a target with backups can bring their cluster back, or the cluster says that it cannot. */
+/**
+ * Checks S8: a target with backups also has a saved state from which their cluster can be restored, or a warning says
+ * why not.
+ */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { warningsOf } from '@n3x/core/machine/warning/warnings';
 import type { BackupJob } from '@n3x/core/model/backup/backup-job';
@@ -13,14 +16,17 @@ export const STATE_SAVED = rule('S8 state-saved', {
   shows: ['clients', 'applies'],
 });
 
-/** A backup of the VM with this uid has ended well, and the VM still exists. */
+/**
+ * Checks that the target has a cluster state with the VM `uid`, or a warning. Call this after a successful backup of a
+ * VM that still exists.
+ */
 export function checkStateSaved(state: ClusterState, job: BackupJob, uid: string, { name, states }: Repository): void {
   if ([...states.values()].some(({ vmUids }) => vmUids.has(uid))) return;
   if (warningsOf(state, 0).some((one) => one.code === 'StateNotSaved' && one.name === name)) return;
   throw new Violation(STATE_SAVED, `job ${job.name} has backed up ${job.vm}, but no state in ${name} has that VM`);
 }
 
-/** A job has deleted a state. */
+/** Checks that the state which a job has deleted was not the newest of its cluster. */
 export function checkStateForgotten(job: string, gone: KeptState, { name, states }: Repository): void {
   if ([...states.values()].some(({ clusterId, index }) => clusterId === gone.clusterId && index >= gone.index)) return;
   throw new Violation(STATE_SAVED, `job ${job} deletes the newest state of a cluster from ${name}`);

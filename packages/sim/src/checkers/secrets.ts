@@ -1,4 +1,7 @@
-/** Who can read which secret, by the wraps in the log and by the keys and values on the machines. */
+/**
+ * Checks which hosts can read which secret, from the wraps in the log and from the keys and values on the simulated
+ * machines. A *wrap* is a secret's key, encrypted for one host or for the recovery key.
+ */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Host } from '@n3x/core/model/host/host';
 import { moveTargetId } from '@n3x/core/model/move/move';
@@ -32,10 +35,10 @@ export const SECRET_KEPT = rule('secrets kept', {
   shows: ['applies'],
 });
 
-/** The secret whose wraps open nothing. It comes first in each list, and must delay no other. */
+/** The name of a secret whose wraps cannot be opened. It sorts first in each list, and must not delay other secrets. */
 export const DAMAGED = 'a-damaged';
 
-/** Something of a secret, or the disk of a VM, on one host. */
+/** Returns the id of an *item* on one host: the wrap or the file of a secret, or the disk with the secrets of a VM. */
 function item(kind: 'wrap' | 'file' | 'disk', name: string, hostId: number | undefined): string {
   return `the ${kind} of ${name} for host ${hostId}`;
 }
@@ -44,12 +47,12 @@ function isServer(host: Host | undefined): boolean {
   return host?.settings.role !== 'agent' && (host?.membership === 'voter' || host?.membership === 'learner');
 }
 
-function intact(state: ClusterState): Secret[] {
+function intactSecrets(state: ClusterState): Secret[] {
   return [...state.table('secret').all()].filter(({ name }) => name !== DAMAGED);
 }
 
-/** All items for which the state has a reason. */
-function* needed(state: ClusterState): Generator<string> {
+/** Yields all items that the state calls for. */
+function* neededItems(state: ClusterState): Generator<string> {
   for (const vm of state.vms()) {
     const hostId = vm.assignment?.hostId;
     for (const name of vm.spec.secrets ?? []) yield* [item('wrap', name, hostId), item('wrap', name, moveTargetId(vm))];
@@ -88,7 +91,10 @@ export class SecretRules implements WorldObserver {
   readonly #keys = new Set<string>();
   /** The `valueIndex` of the values whose last reader an operator has given up. */
   readonly #givenUp = new Set<number>();
-  /** By disk: the host's index at the last start, the last write, and the values that the guest got. */
+  /**
+   * By disk item, the host's log index at the VM's last start. `#written` has the disk's last write, and `#given` the
+   * values that the guest got.
+   */
   readonly #askedAt = new Map<string, number>();
   readonly #written = new Map<string, { readonly index: number; readonly secrets: readonly Secret[] }>();
   readonly #given = new Map<string, readonly Secret[] | undefined>();
@@ -104,7 +110,7 @@ export class SecretRules implements WorldObserver {
   applied(_changes: readonly ObjectChange[], applied: AppliedProposal | undefined): void {
     const state = this.#state();
     if (state === undefined) return;
-    this.#neededSince = new Map([...needed(state)].map((one) => [one, this.#neededSince.get(one) ?? state.index]));
+    this.#neededSince = new Map([...neededItems(state)].map((one) => [one, this.#neededSince.get(one) ?? state.index]));
     for (const one of this.#neededSince.keys()) this.#everNeeded.add(one);
     if (applied === undefined) return;
     const { command } = applied.proposal;
@@ -117,7 +123,8 @@ export class SecretRules implements WorldObserver {
 
   #checkWraps({ index, proposal: { command } }: AppliedProposal, state: ClusterState): void {
     const isAgent = (id: number): boolean => state.host(id)?.settings.role === 'agent';
-    // Agents read the log. A wrap there may be late, but it must have had a reason.
+    // Agents can read the log. So a wrap for an agent may arrive after it is needed, but must have been needed at some
+    // time.
     const offered = command.type === 'secretWrap' ? command.secrets : [];
     const set = command.type === 'secretSet' ? [{ name: command.name, wraps: command.draft.value?.wraps ?? [] }] : [];
     const secrets = [...state.table('secret').all()];
@@ -129,7 +136,7 @@ export class SecretRules implements WorldObserver {
     this.counts.wrapsForAgents += wrapItems(secrets, isAgent).filter((one) => !this.#stored.has(one)).length;
     this.#stored = new Set(stored);
     for (const one of stored) this.#everWrapped.add(one);
-    for (const secret of intact(state)) {
+    for (const secret of intactSecrets(state)) {
       const other = secret.wraps.find((wrap) => !fits(wrap, secret));
       if (other === undefined) continue;
       const wrap = item('wrap', secret.name, other.hostId);
@@ -137,9 +144,12 @@ export class SecretRules implements WorldObserver {
     }
   }
 
+  /** Returns the secrets for which no server has a key any more, unless an operator has given them up. */
   #lost(state: ClusterState): Secret[] {
     const isCopy = ({ hostId, recipient }: Wrap): boolean => isServer(state.host(hostId)) && this.#keys.has(recipient);
-    return intact(state).filter(({ wraps, valueIndex }) => !wraps.some(isCopy) && !this.#givenUp.has(valueIndex));
+    return intactSecrets(state).filter(
+      ({ wraps, valueIndex }) => !wraps.some(isCopy) && !this.#givenUp.has(valueIndex),
+    );
   }
 
   #checkKept(cause: string): void {
@@ -148,7 +158,10 @@ export class SecretRules implements WorldObserver {
     if (lost !== undefined) throw new Violation(SECRET_KEPT, `after ${cause}, no server has a key for ${lost.name}`);
   }
 
-  /** An item that was made from the state at `index` goes. */
+  /**
+   * Checks the removal of an item that was made from the state at `index`. It must stay if it has been needed ever
+   * since.
+   */
   #checkRemoval(one: string, index: number): void {
     const since = this.#neededSince.get(one);
     if (since === undefined || since > index) return;
@@ -202,12 +215,12 @@ export class SecretRules implements WorldObserver {
       this.counts.failoversToAgents++;
   }
 
-  /** The first thing that one of these members lacks, or has without a reason. */
+  /** Describes the first key, wrap or value that one of these members lacks, or has without a reason. */
   whyNotSettled(state: ClusterState, members: readonly ObservedHost[]): string | undefined {
-    const left = wrapItems(intact(state)).find((one) => !this.#neededSince.has(one));
+    const left = wrapItems(intactSecrets(state)).find((one) => !this.#neededSince.has(one));
     if (left !== undefined) return `${left} stays without a reason`;
     const recovery = state.cluster?.recoveryRecipient ?? INVALID_RECIPIENT;
-    const bare = intact(state).find(({ wraps }) => wraps.every(({ recipient }) => recipient !== recovery));
+    const bare = intactSecrets(state).find(({ wraps }) => wraps.every(({ recipient }) => recipient !== recovery));
     if (recovery !== INVALID_RECIPIENT && bare !== undefined) return `the recovery key does not open ${bare.name}`;
     return members.map((host) => this.#whyNotKeys(state, host) ?? this.#whyNotValues(state, host)).find(Boolean);
   }
@@ -217,7 +230,7 @@ export class SecretRules implements WorldObserver {
     const machine = this.#machine(host);
     const { keys } = machine;
     if (state.host(host.id)?.sealKeys?.join() !== keys.join()) return `the cluster lacks the keys of ${host.name}`;
-    for (const secret of intact(state)) {
+    for (const secret of intactSecrets(state)) {
       const wrap = item('wrap', secret.name, host.id);
       if (this.#neededSince.has(wrap) && !machine.opens(secret, keys.slice(0, 1))) return `${wrap} is missing or old`;
     }
@@ -236,7 +249,7 @@ export class SecretRules implements WorldObserver {
       ...[...disks.keys()].map((name) => item('disk', name, host.id)),
     ].find((one) => !this.#neededSince.has(one));
     if (left !== undefined) return `${left} stays without a reason`;
-    for (const { name, valueIndex } of intact(state)) {
+    for (const { name, valueIndex } of intactSecrets(state)) {
       const file = item('file', name, host.id);
       if (this.#neededSince.has(file) && files.get(name)?.valueIndex !== valueIndex) return `${file} is missing or old`;
       for (const vm of state.vmsOnHost(host.id)) {

@@ -1,4 +1,7 @@
-/** Clients that use the name of a set get no errors from planned work. */
+/**
+ * Checks that clients which use the DNS name of a set get no errors from planned work: a member leaves that name
+ * seconds before it stops.
+ */
 
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Vm } from '@n3x/core/model/vm/vm';
@@ -14,7 +17,7 @@ export const SET_NAME = rule('sets name', {
   shows: ['entries', 'applies'],
 });
 
-/** Least time in ms between the removal from the name and the stop. */
+/** Minimum time in ms between a member's removal from the set's name and its stop. */
 const NOTICE_MS = 3_000;
 
 function hasOtherMember(state: ClusterState, { name, memberOf }: Vm): boolean {

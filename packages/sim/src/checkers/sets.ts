@@ -1,7 +1,7 @@
 /**
- * The rules for sets of VMs, checked on the changes of each entry. An update never takes down more VMs than allowed, a
- * revision that failed on one VM reaches no other, and no VM returns to a failed build. The code follows the promises,
- * not `apply`.
+ * Checks the rules for sets of VMs on the changes of each entry. An update never takes down more VMs than allowed, a
+ * revision that failed on one VM reaches no other, and no VM returns to a failed build. The checker is derived from
+ * these promises, not from the state machine's `apply`.
  */
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { VmSet } from '@n3x/core/model/set/vm-set';
@@ -24,7 +24,7 @@ export const SET_GATE = rule('sets gate', {
   shows: ['clients', 'applies'],
 });
 
-/** Whether a member is available, as far as the log knows and its host is up. */
+/** Whether a member is available according to the log, assuming that its host is up. */
 export function serves({ status, revision, power, deleting, restarts }: Vm): boolean {
   if (restarts > status.observedRestarts) return false;
   const proven = revision === undefined || revision.state === 'ready';
@@ -63,28 +63,31 @@ export class SetRules {
       return;
     }
     this.#vms.set(name, object);
-    const told = (reason: string): boolean =>
+    const hasEvent = (reason: string): boolean =>
       changes.some(
         ({ object: event }) => event?.kind === 'event' && event.about.name === name && event.reason === reason,
       );
-    if (told('RestartBySet')) this.#takenDown(before, object, 'a restart');
+    if (hasEvent('RestartBySet')) this.#takenDown(before, object, 'a restart');
     const { revision, memberOf } = object;
     if (revision === undefined || revision.index !== index) return;
     const last = object.revisions?.at(-1);
     if (last?.outcome === 'failed' && last.template !== undefined) this.#failed.add(`${memberOf.uid}/${last.template}`);
-    this.#restored(object);
-    if (told('RolledBack')) this.#rolledBack(before, object);
-    if (told('UpdateRequested')) this.#updated(before, object);
+    this.#checkRestoreTarget(object);
+    if (hasEvent('RolledBack')) this.#rolledBack(before, object);
+    if (hasEvent('UpdateRequested')) this.#updated(before, object);
   }
 
-  #restored({ name, revision, revisions = [] }: Vm): void {
+  #checkRestoreTarget({ name, revision, revisions = [] }: Vm): void {
     const back = revisions.find(({ generation }) => generation === revision?.restores);
     if (back !== undefined && back.outcome !== 'ready') {
       throw new Violation(SET_GATE, `${name} returns to generation ${back.generation}, which is ${back.outcome}`);
     }
   }
 
-  /** With `keep`, n3x never starts old programs on data that newer ones may have written. */
+  /**
+   * Checks that a set with `onFailure: 'keep'` does not roll back a VM that has booted a newer build. Old programs must
+   * not start on data that newer ones may have written.
+   */
   #rolledBack(before: Vm | undefined, { name, memberOf, revision }: Vm): void {
     const booted = before?.status.bootedRunner;
     if ((memberOf && this.#sets.get(memberOf.set))?.onFailure !== 'keep' || booted === undefined) return;
@@ -103,7 +106,7 @@ export class SetRules {
     this.#takenDown(before, vm, 'an update');
   }
 
-  /** A step that takes down an available member must leave enough others. */
+  /** Checks that a step which takes down an available member leaves enough other members. */
   #takenDown(before: Vm | undefined, { memberOf, name }: Vm, what: string): void {
     const set = memberOf && this.#sets.get(memberOf.set);
     if (set === undefined || before === undefined || !serves(before)) return;

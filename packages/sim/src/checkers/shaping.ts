@@ -1,4 +1,4 @@
-/** Shaping between hosts ends automatically, and nobody has to guess that it is there. */
+/** Checks traffic shaping between hosts: it ends automatically, and the cluster's state shows it while it lasts. */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type ObservedHost, Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
@@ -30,7 +30,10 @@ export class ShapingRules {
     this.#state = state;
   }
 
-  /** A kernel shapes from `nowMs` on for `forMs`, for an order of so many seconds. */
+  /**
+   * Checks a host whose kernel begins to shape traffic at `nowMs`, for `forMs`. The total must not exceed the order's
+   * `seconds`.
+   */
   began(host: ObservedHost, order: { index: number; seconds: number }, nowMs: number, forMs: number): void {
     const firstMs = this.#begunMs.get(order.index) ?? nowMs;
     this.#begunMs.set(order.index, firstMs);
@@ -44,7 +47,7 @@ export class ShapingRules {
       );
   }
 
-  /** A kernel shapes no more. */
+  /** A host's kernel has stopped shaping traffic. */
   ended(host: ObservedHost): void {
     this.#shaped.delete(host.id);
   }

@@ -1,6 +1,7 @@
 /**
- * L2: what one fault may cost a healthy cluster. A fault of one host stops only that host's VMs, and these run elsewhere if they
- * may. Planned work costs nothing. Faults that overlap, or meet a cluster that is busy with its members, are not judged.
+ * Checks L2: what a single fault may cost a healthy cluster. A fault of one host stops only that host's VMs, and these
+ * fail over if they may. Planned work costs nothing. Faults that overlap, or that hit a cluster whose membership is
+ * changing, are not checked.
  */
 
 import type { Proposal } from '@n3x/core/machine/command';
@@ -50,12 +51,12 @@ export const STAYS_UP = rule('L2 stays-up', {
   shows: ['applies'],
 });
 
-/** Number of looks in a row, a second apart, at which a VM may be found down. */
-const DOWN_LOOKS = 15;
-/** Longest restart of n3xd, in ms, that the simulated clusters' lease for it outlasts. */
+/** Number of consecutive checks, a second apart, at which a VM may be found down. */
+const DOWN_CHECKS_MAX = 15;
+/** The longest restart of n3xd, in ms, that the restart lease of the simulated clusters covers. */
 const RESTART_MS = 7_000;
 
-/** Whether nothing but the faults of the schedule troubles the cluster. */
+/** Whether the run has at most one fault at a time, and its workload disturbs neither members nor links. */
 export function hasSingleFaults({ profile, workload }: RunOptions): boolean {
   const { membership, casualties, reinstalls, rollouts, brokenAgents, voters, live, shaping, uplink } = workload;
   // `shaping`, `uplink` and `congestion` cut or slow links, which is a second fault.
@@ -66,7 +67,7 @@ export function hasSingleFaults({ profile, workload }: RunOptions): boolean {
   return !isBusy && (profile.oneByOne === true || profile.name === 'calm');
 }
 
-/** One fault that met a healthy cluster. */
+/** One fault that hit a healthy cluster. */
 interface Episode {
   readonly fault: Fault;
   /** The hosts that it hits. */
@@ -82,8 +83,9 @@ export class SingleFaults implements WorldObserver {
   readonly #world: () => World;
   readonly #state: () => ClusterState | undefined;
   #episode: Episode | undefined;
+  /** The time in ms from which the cluster counts as recovered from all earlier faults. */
   #healthyMs = 0;
-  /** Number of looks in a row that found a VM down, by its uid. */
+  /** Number of consecutive checks that found a VM down, by its uid. */
   #down = new Map<string, number>();
   #judged = 0;
 
@@ -92,7 +94,7 @@ export class SingleFaults implements WorldObserver {
     this.#state = state;
   }
 
-  /** Number of faults that met a healthy cluster. */
+  /** Number of faults that hit a healthy cluster. */
   get judged(): number {
     return this.#judged;
   }
@@ -136,7 +138,7 @@ export class SingleFaults implements WorldObserver {
     throw new Violation(PLANNED_WORK, `VM ${course.uid} on ${host.name} is killed in the middle of its shutdown`);
   }
 
-  /** Call this with each agreed proposal that has changed something. */
+  /** Call this with each committed proposal that has changed something. */
   applied({ command }: Proposal): void {
     const episode = this.#episode;
     if (episode === undefined || command.type !== 'vmFailover') return;
@@ -147,7 +149,8 @@ export class SingleFaults implements WorldObserver {
         `VM ${vm.name} loses the host with its data in an orderly ${episode.fault.type}`,
       );
     }
-    // While the only voter stands still, nobody can renew a lease. Afterwards all hosts are well.
+    // While the only voter is stalled, nobody can renew a lease. Afterwards all hosts are healthy, so none may lose a
+    // VM.
     if (episode.fault.type === 'stall' && !episode.isBorne)
       throw new Violation(
         UNDISTURBED,
@@ -159,7 +162,7 @@ export class SingleFaults implements WorldObserver {
     }
   }
 
-  /** Call this once a second. Throws the violation that it finds. */
+  /** Checks that no VM stays down for too long. Call this once a second. Throws `Violation`. */
   look(): void {
     const episode = this.#episode;
     const state = this.#state();
@@ -173,14 +176,14 @@ export class SingleFaults implements WorldObserver {
         if (rule === undefined) continue;
         const looks = (before.get(vm.uid) ?? 0) + 1;
         this.#down.set(vm.uid, looks);
-        if (looks > DOWN_LOOKS + (rule === STAYS_UP ? orderSeconds(state, vm, host) : 0))
+        if (looks > DOWN_CHECKS_MAX + (rule === STAYS_UP ? orderSeconds(state, vm, host) : 0))
           throw new Violation(rule, `VM ${vm.name} has been down on ${host.name} for ${looks} s`);
       }
     }
   }
 }
 
-/** A host that has shut down has left the others a quorum, if one of them may vote. */
+/** Checks that a voter which has shut down has left the other hosts a quorum, if any of them may vote. */
 function needVoter(state: ClusterState, [host]: readonly SimulatedHost[]): void {
   if (host === undefined || host.isUp || !inForce(state, 6) || state.host(host.id)?.membership !== 'voter') return;
   const others = [...state.hosts()].filter(({ id, settings }) => id !== host.id && settings.role !== 'agent');
@@ -188,7 +191,10 @@ function needVoter(state: ClusterState, [host]: readonly SimulatedHost[]): void 
   throw new Violation(VOTE_FIRST, `${host.name} has shut down, and taken the quorum with it`);
 }
 
-/** The longest wait for predecessors that are out of reach. The time limits of VMs in a chain on one host add up. */
+/**
+ * The maximum time for which a VM waits for unreachable predecessors in its start order. The time limits of a chain of
+ * VMs on one host add up.
+ */
 function orderSeconds(state: ClusterState, vm: Vm, host: SimulatedHost): number {
   const waiting = vm.spec.after === undefined ? [] : [...state.vmsOnHost(host.id)].filter(({ spec }) => spec.after);
   return waiting.reduce((sum, { spec }) => sum + (spec.afterTimeoutSeconds ?? AFTER_TIMEOUT_SECONDS), 0);
@@ -203,23 +209,24 @@ function isDown(vm: Vm, { driver }: SimulatedHost): boolean {
   return vm.power === 'running' && !vm.deleting && !isHalted(vm) && (found?.process === undefined || found.frozen);
 }
 
-/** The rule by which a VM must not stay down on a host with a fault; undefined when it may. */
+/** Returns the rule that forbids this VM to stay down on a host with a fault, or undefined if it may stay down. */
 function ruleFor(vm: Vm, host: SimulatedHost, { fault, isBorne, isPlanned }: Episode): string | undefined {
   const found = host.driver.vms.get(vm.name);
   if (isFenced(vm.spec)) {
-    // A guest that has ended by itself waits for its restart, and a host that shuts down for its last guest.
+    // A guest that has exited by itself may wait for its restart, and a host that shuts down may wait for its last
+    // guest.
     const mayWait = found?.lastExit !== undefined || (isPlanned && (host.isUp || hasLocalData(vm)));
     const isLost =
       (fault.type !== 'stuck-disk' && fault.type !== 'broken-switch') || found?.frozen === true || found === undefined;
     const hasGrace = (vm.spec.hostLossGraceSeconds ?? 0) > 0 && fault.type !== 'shutdown';
     // A leader that gets no large packets keeps its lease, but hears no report of the VM's predecessors.
-    const isInOrder = fault.type === 'small-packets' && vm.status.reason === WAITS_FOR_VM;
-    return isBorne && isLost && !mayWait && !hasGrace && !isInOrder ? RUNS_ELSEWHERE : undefined;
+    const waitsForPredecessor = fault.type === 'small-packets' && vm.status.reason === WAITS_FOR_VM;
+    return isBorne && isLost && !mayWait && !hasGrace && !waitsForPredecessor ? RUNS_ELSEWHERE : undefined;
   }
   const isCutOff = fault.type === 'isolate' || fault.type === 'partition';
   const known = host.loop?.state.vm(vm.name);
   const isSettled = known?.modifiedIndex === vm.modifiedIndex && vm.moving === undefined && vmVolumes(vm).length === 0;
-  // Later restarts wait longer.
+  // Only the first restarts are checked, because later ones back off for longer.
   const isDue = found?.lastExit !== undefined && found.again.length < 2 && vm.spec.restart === undefined;
   return isCutOff && isSettled && isDue && restartOf(vm.spec).policy === 'always' ? STAYS_UP : undefined;
 }

@@ -1,7 +1,9 @@
 /**
- * S5 for snapshots. A snapshot has all its volumes at one moment after its request, and every copy has the same content.
- * A host that the log calls a holder has the snapshot on its disk. A user's snapshot stays until a user gives it up.
- * L2: only a user, a backup or a clone has a running VM copied in full.
+ * Checks S5 for snapshots. A snapshot has all its volumes at one moment after its request, and every copy has the same
+ * content. A host that the log calls a holder has the snapshot on its disk. A user's snapshot stays until a user gives
+ * it up. L2: a running VM is copied in full only for a user's snapshot, a backup, a clone or an image.
+ *
+ * A *line* identifies a volume together with the volumes that replace it in restores and failovers.
  */
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -46,7 +48,7 @@ export const SNAPSHOT_COPY = rule('L2 snapshot-copy', {
 /** What the rules about snapshots and replicas look at. */
 export interface DataWorld {
   readonly history: DataHistory;
-  /** The latest agreed state. */
+  /** The latest committed state. */
   state(): ClusterState | undefined;
   /** All machines that were ever members. */
   hosts(): readonly SimulatedHost[];
@@ -69,7 +71,7 @@ export class SnapshotRules implements WorldObserver {
   readonly counts = { snapshotsTaken: 0, snapshotsFetched: 0, fetchesByBase: 0, snapshotsExpired: 0, liveCopies: 0 };
   readonly #view: DataWorld;
   /** For each pending snapshot, the content of its volumes at its request. */
-  readonly #least = new Map<string, ReadonlyMap<string, number>>();
+  readonly #contentAtRequest = new Map<string, ReadonlyMap<string, number>>();
   /** Users' snapshots that had a volume before the entry. */
   #owned = new Set<string>();
 
@@ -97,7 +99,7 @@ export class SnapshotRules implements WorldObserver {
     for (const { uid } of parts) {
       const content = contents.get(uid);
       if (content === undefined) throw wrong(`without volume ${uid}`);
-      const least = this.#least.get(id)?.get(uid) ?? 0;
+      const least = this.#contentAtRequest.get(id)?.get(uid) ?? 0;
       if (content < least) throw wrong(`of volume ${uid} at ${content}, but ${least} was written before its request`);
       if (content > least && of?.stopped === true) throw wrong(`of a stopped VM, which has written to ${uid} since`);
       fromMs = Math.max(fromMs, history.writtenMs(uid, content) ?? 0);
@@ -124,7 +126,7 @@ export class SnapshotRules implements WorldObserver {
       if (now !== undefined && was === undefined) this.#requested(state, now, command);
       if (now !== undefined) this.#checkHolders(now, was);
       if (now !== undefined) this.#checkCopy(state, now, was);
-      if (was !== undefined && (now === undefined || now.moment !== undefined)) this.#least.delete(was.id);
+      if (was !== undefined && (now === undefined || now.moment !== undefined)) this.#contentAtRequest.delete(was.id);
       if (was !== undefined && was.holders.length > 0 && (now?.holders.length ?? 0) === 0)
         this.#gone(state, was, command);
       if (before?.kind === 'host' && object === null && this.#view.hasLeft(before.id)) this.#left(state, before);
@@ -133,7 +135,10 @@ export class SnapshotRules implements WorldObserver {
       this.#checkLines(state, command);
   }
 
-  /** A snapshot goes with its last volume. So only a deletion may take that from it. */
+  /**
+   * Checks that a user's snapshot loses its last volume only through a deletion, because the snapshot is then deleted
+   * too.
+   */
   #checkLines(state: ClusterState, command: Command | undefined): void {
     const before = this.#owned;
     this.#owned = new Set();
@@ -147,7 +152,10 @@ export class SnapshotRules implements WorldObserver {
   }
 
   #requested(state: ClusterState, { id, vm, parts, purpose }: Snapshot, command: Command | undefined): void {
-    this.#least.set(id, new Map(parts.map(({ uid }) => [uid, this.#view.history.newest(uid)?.content ?? 0])));
+    this.#contentAtRequest.set(
+      id,
+      new Map(parts.map(({ uid }) => [uid, this.#view.history.newest(uid)?.content ?? 0])),
+    );
     if (command?.type !== 'vmSnapshot' && purpose !== 'replica') return;
     const left = vmVolumes(state.vm(vm) ?? {}).find(
       ({ uid, created }) => created && !parts.some((part) => part.uid === uid),
@@ -155,6 +163,7 @@ export class SnapshotRules implements WorldObserver {
     if (left !== undefined) throw new Violation(SNAPSHOT_MOMENT, `snapshot ${id} of VM ${vm} lacks volume ${left.uid}`);
   }
 
+  /** Checks that n3x does not copy a running VM in full for its own purposes, in a pool without instant snapshots. */
   #checkCopy(state: ClusterState, now: Snapshot, was: Snapshot | undefined): void {
     const { id, purpose, parts, moment, of } = now;
     const host = state.host(now.hostId);
@@ -176,7 +185,10 @@ export class SnapshotRules implements WorldObserver {
     }
   }
 
-  /** The log no longer knows a host with this snapshot. */
+  /**
+   * Checks a snapshot that has lost its last holder in the log. A user or its retention must have given it up, unless
+   * its hosts or volumes are gone.
+   */
   #gone(state: ClusterState, was: Snapshot, command: Command | undefined): void {
     const { id, purpose, parts } = was;
     if (command?.type === 'snapshotDelete' && command.id === id) return;
@@ -200,7 +212,7 @@ export class SnapshotRules implements WorldObserver {
     throw new Violation(SNAPSHOT_KEPT, message);
   }
 
-  /** A host has left in order, so nothing may go with it. */
+  /** Checks that a host which has left in an orderly way was not the only holder of a user's snapshot. */
   #left(state: ClusterState, { id: hostId, name }: Host): void {
     for (const snapshot of state.table('snapshot').all()) {
       const { id, purpose, holders } = snapshot;

@@ -1,6 +1,6 @@
 /**
- * The rules for the sources of guests, checked on the builds that hosts report. The code follows the promises, not
- * `apply`.
+ * Checks the sources from which guests are built (such as nixpkgs), using the builds that hosts report. The checker is
+ * derived from the promises, not from the state machine's `apply`.
  */
 import { SOURCES_SINCE } from '@n3x/core/machine/cluster/sources';
 import type { ObjectChange } from '@n3x/core/model/object';
@@ -33,7 +33,10 @@ export class SourceRules {
   readonly #inherited = new Set<string>();
   /** Number of rebuilds up to each revision of a set. */
   readonly #rebuilds = new Map<string, number>();
-  /** By VM and generation: the generation of the rebuild that it goes back to. A rollback makes their numbers repeat. */
+  /**
+   * By VM and generation, the generation of the rebuild that it descends from. Rebuild numbers would not do, because a
+   * rollback makes them repeat.
+   */
   readonly #origins = new Map<string, number>();
   #hasSources = true;
   #builds = 0;
@@ -79,7 +82,7 @@ export class SourceRules {
         ? [`${uid}/${origin}`, 'its build before had']
         : [`${memberOf.uid}/${memberOf.template}`, `revision ${memberOf.template} of its set has`];
     for (const reported of built.pins) {
-      // The rule about vouching looks at forgeries.
+      // Ignore forgeries here: the rule about vouching checks them.
       const pin = { ...reported, stored: reported.stored?.replace(FORGED, '') };
       const isKnown = this.#shared.has(pin.stored ?? '') || this.#inherited.has(`${line}/${pin.stored}`);
       if (pin.role !== undefined && !isKnown) {
@@ -92,6 +95,7 @@ export class SourceRules {
     }
   }
 
+  /** Returns the first version of this source that was seen for `owner`, and records this one if it is the first. */
   #first(owner: string, { role, ref, stored }: Pin): string | undefined {
     const key = `${owner}/${role ?? ref}`;
     if (!this.#versions.has(key)) this.#versions.set(key, stored);

@@ -1,6 +1,7 @@
 /**
- * A failover never builds. It goes to a ready host if one fits, and that host has the runner. Once faults stop, every VM
- * that may fail over gets a ready host where one can exist, nothing else is held, and the log comes to rest.
+ * Checks standby hosts. A failover never builds: it goes to a ready host if one fits, and that host has the runner.
+ * Once faults stop, every VM that may fail over gets a ready host where possible, no host holds other runners, and no
+ * more entries about standby hosts are written.
  */
 import { loadsWithout } from '@n3x/core/machine/move/moving';
 import { misfits } from '@n3x/core/machine/placement/fit';
@@ -24,7 +25,9 @@ export const NEVER_BUILDS = rule('failover-never-builds', {
   shows: ['entries', 'applies'],
 });
 
-/** Time in ms without an entry about standby hosts after which the log is at rest. It exceeds the first back-offs. */
+/**
+ * Time in ms without an entry about standby hosts after which they count as settled. It exceeds the first back-offs.
+ */
 const QUIET_MS = 10_000;
 
 /** Ids of the hosts that have reported the VM's runner. */
@@ -69,7 +72,7 @@ export class StandbyRules {
   }
 
   #assigned(before: Vm, { name, uid, assignment, decision }: Vm): void {
-    // A VM that is given back keeps its epoch, but the host may have stopped standing by for it meanwhile.
+    // A VM that returns to its host keeps its epoch, but that host may have stopped being its standby host meanwhile.
     this.#promised.delete(uid);
     const runner = wantedBuild(before)?.runner;
     const host = this.#world().hostById(assignment?.hostId);
@@ -94,7 +97,7 @@ export class StandbyRules {
     const promised = this.#promised.get(uid);
     if (promised?.epoch !== epoch || promised.runner !== (made ?? claimed)?.runner) return;
     this.#promised.delete(uid);
-    // It may have been stopped, deleted or sent on meanwhile.
+    // The VM may have been stopped, deleted or reassigned meanwhile.
     const vm = host.loop?.state.vm(name);
     if (vm?.assignment?.epoch !== epoch || vm.deleting || vm.generation !== vm.status.observedGeneration) return;
     if (source !== 'store')
@@ -126,17 +129,19 @@ export class StandbyRules {
     const runner = home?.driver.vms.get(vm.name)?.runner;
     if (vm.status.phase !== 'running' || runner === undefined) return undefined;
     const ready = living.filter(({ id }) => readyIds(vm).includes(id));
-    const liar = ready.find((host) => this.#stores().of(host).held.get(vm.name)?.replace(FORGED, '') !== runner);
-    if (liar !== undefined) return `counts ${liar.name} as ready, which does not hold its runner`;
+    const falselyReady = ready.find(
+      (host) => this.#stores().of(host).held.get(vm.name)?.replace(FORGED, '') !== runner,
+    );
+    if (falselyReady !== undefined) return `counts ${falselyReady.name} as ready, which does not hold its runner`;
     const hasReplicas = vm.replication !== undefined;
     if (!hasReplicas && (!isFenced(vm.spec) || vmVolumes(vm).length > 0)) return undefined;
-    const takers = living.filter((host) => {
+    const candidates = living.filter((host) => {
       const member = host === home ? undefined : state.host(host.id);
       const against = member && misfits({ ...vm, assignment: null }, member, loadsWithout(state, vm));
       return against?.every(({ rule }) => rule === 'data' && vm.replication?.hostIds.includes(host.id) === true);
     });
-    if (takers.some((host) => ready.includes(host))) return undefined;
-    const able = takers.find((host) => this.#stores().of(host).held.size < this.#stores().of(host).limit);
+    if (candidates.some((host) => ready.includes(host))) return undefined;
+    const able = candidates.find((host) => this.#stores().of(host).held.size < this.#stores().of(host).limit);
     return able && `has no ready host that would take it, although ${able.name} could be one`;
   }
 }

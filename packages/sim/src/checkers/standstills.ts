@@ -1,6 +1,7 @@
 /**
- * Guests that QEMU does not execute. A crashed one is killed without a wait. A paused one is never ended for its health,
- * and a guest that waits for room only by force or to leave its host. `convergence.ts` checks that no crashed guest remains.
+ * Checks how hosts treat a *standstill*: a guest that QEMU does not execute. A crashed guest is killed without a wait.
+ * A paused guest is never ended for being unhealthy. A guest that waits for disk space is ended only by force, or to
+ * leave its host. `convergence.ts` checks that no crashed guest remains.
  */
 import type { DriverAction } from '@n3x/core/ports/driver';
 import type { NodeId } from '@n3x/core/raft/types';

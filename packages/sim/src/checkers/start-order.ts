@@ -1,4 +1,7 @@
-/** V14: the start order of VMs, judged by what their guests really do. It does not use the rules of the core. */
+/**
+ * Checks V14, the start and stop order of VMs, against what their guests really do. It does not use the core's own
+ * rules.
+ */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { isHalted, type Vm } from '@n3x/core/model/vm/vm';
@@ -31,7 +34,7 @@ export const NO_CYCLE = rule('V14 no-cycle', {
   shows: ['applies'],
 });
 
-/** Share of a time limit that must have passed in true time, however fast a host's clock is. */
+/** Fraction of a time limit that must have passed in true time, however fast a host's clock is. */
 const CLOCK_SHARE = 0.8;
 /** Time in ms within which all hosts of a healthy cluster know of a new process. */
 const KNOWN_MS = 3_000;
@@ -42,8 +45,8 @@ function vmsNamed(state: ClusterState, name: string): Vm[] {
   return [...state.vms()].filter((vm) => vm.name === name || vm.memberOf?.set === name);
 }
 
-/** A restart does not wait for a predecessor that is broken, has no host, or whose host is away. */
-function isOutOfOrder(state: ClusterState, { assignment, status }: Vm): boolean {
+/** Whether a predecessor is broken, has no host, or has an unreachable host. A restart does not wait for such a VM. */
+function isUnavailable(state: ClusterState, { assignment, status }: Vm): boolean {
   return (
     state.host(assignment?.hostId)?.reachable !== true ||
     ['unhealthy', 'failed', 'pending', 'lost'].includes(status.phase)
@@ -66,12 +69,13 @@ export class StartOrderRules implements WorldObserver {
   readonly #world: () => World;
   readonly #state: () => ClusterState | undefined;
   readonly #hasSingleFaults: boolean;
-  /** By uid: when its guest last ceased to execute, and when it was last ready before such a moment. */
+  /** By uid, when the guest last stopped executing. `#readyMs` has the last such moment at which it was ready. */
   readonly #downMs = new Map<string, number>();
   readonly #readyMs = new Map<string, number>();
   readonly #startedMs = new Map<string, number>();
   /** By uid: when the cluster agreed to stop it. */
   readonly #stoppedMs = new Map<string, number>();
+  /** When each host's daemon last started. */
   readonly #daemonMs = new Map<ObservedHost, number>();
   /** By host and uid: when it last tried a start. A repeated attempt does not wait again. */
   readonly #triedMs = new Map<string, number>();
@@ -165,7 +169,7 @@ export class StartOrderRules implements WorldObserver {
     for (const name of isRepeated ? [] : (vm.spec.after ?? [])) {
       const named = vmsNamed(state, name);
       if (!named.some((one) => one.power === 'running' && !one.deleting && !isHalted(one))) continue;
-      if (isRestart && named.every((one) => isOutOfOrder(state, one))) continue;
+      if (isRestart && named.every((one) => isUnavailable(state, one))) continue;
       if (named.some((one) => this.#wasReadyAfter(one, sinceMs))) {
         this.counts.orderedStarts++;
       } else if (this.#nowMs - sinceMs >= (vm.spec.afterTimeoutSeconds ?? 300) * 1000 * CLOCK_SHARE) {
@@ -215,8 +219,8 @@ export class StartOrderRules implements WorldObserver {
         continue;
       const there = this.#hostOf(successor);
       const isKnown = (this.#startedMs.get(successor.uid) ?? 0) < shutdown.atMs - KNOWN_MS;
-      const goesAlong = this.#hasSingleFaults && isKnown && there !== undefined && this.#shutdowns.has(there);
-      if (there?.id === now.assignment?.hostId && (there === host || goesAlong))
+      const shutsDownToo = this.#hasSingleFaults && isKnown && there !== undefined && this.#shutdowns.has(there);
+      if (there?.id === now.assignment?.hostId && (there === host || shutsDownToo))
         throw new Violation(
           STOP_ORDER,
           `VM ${vm.name} has shut down with ${host.name}, while ${successor.name} still runs`,

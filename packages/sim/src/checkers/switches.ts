@@ -1,4 +1,7 @@
-/** Updates without a reboot. These rules compare the log with the systems that the guests really run. */
+/**
+ * Checks *switches*: updates of a guest's system without a reboot. A timer in the guest reverts a switch unless its
+ * host confirms it after the log's verdict. The rules compare the log with the systems that the guests really run.
+ */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { activeRunner, switchSeconds } from '@n3x/core/model/follow/switching';
 import type { ObjectChange } from '@n3x/core/model/object';
@@ -38,14 +41,14 @@ function hasTimer({ guestSystem }: MicroVm): boolean {
   return guestSystem?.trial?.phase === 'activating' || guestSystem?.trial?.phase === 'trial';
 }
 
-/** The two processes of a move have met. Throws `Violation`. */
+/** Checks a live migration once its two processes have connected. Throws `Violation`. */
 export function checkSwitchedMove({ vm }: Side, target: Side): void {
   if (hasTimer(vm)) throw new Violation(SWITCHED_MOVE, `VM ${vm.name} migrates live during a switch`);
   if (vm.bootedRunner !== target.vm.bootedRunner)
     throw new Violation(SWITCHED_MOVE, `the receiver of VM ${vm.name} on ${target.host.name} has another runner`);
 }
 
-function isJudged({ revision }: Vm, generation: number): boolean {
+function hasVerdict({ revision }: Vm, generation: number): boolean {
   return revision?.generation !== generation || revision.state !== 'pending';
 }
 
@@ -58,7 +61,7 @@ export class SwitchRules implements WorldObserver {
     this.#world = world;
   }
 
-  /** Call this with the changes of each agreed entry. */
+  /** Call this with the changes of each committed entry. */
   applied(changes: readonly ObjectChange[]): void {
     for (const { before, object } of changes) {
       if (before?.kind !== 'vm' || object?.kind !== 'vm') continue;
@@ -100,7 +103,7 @@ export class SwitchRules implements WorldObserver {
     const vm = loop?.state.vm('vm' in action ? action.vm.name : action.name);
     const found = vm?.assignment?.hostId === id ? this.#guestOf(vm) : undefined;
     if (vm === undefined || found?.process === undefined || found.epoch !== vm.assignment?.epoch) return;
-    if (action.type === 'keep' && !isJudged(vm, action.generation))
+    if (action.type === 'keep' && !hasVerdict(vm, action.generation))
       throw new Violation(SWITCH_CONFIRMED, `${name} lets VM ${vm.name} keep a system before its verdict`);
     const last = found.lastSwitch;
     const isGood = vm.revisions?.some((past) => past.generation === last?.generation && past.outcome === 'ready');
@@ -117,7 +120,9 @@ export class SwitchRules implements WorldObserver {
       throw new Violation(REBOOT_EXPLAINED, `${host} reboots VM ${vm.name} for an update, and does not say why`);
   }
 
-  /** In the end each guest runs its build without a timer, and the log knows that. */
+  /**
+   * Describes what has not settled. After the faults, each guest runs its build without a timer, and the log says so.
+   */
   whyNotSettled(state: ClusterState): string | undefined {
     for (const vm of state.vms()) {
       const found = this.#guestOf(vm);

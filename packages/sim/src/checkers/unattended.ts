@@ -1,4 +1,7 @@
-/** Judges a follow that is left alone, by what the machines run at the end of each week. It needs a run without faults. */
+/**
+ * Checks a follow that no user attends to, by what the machines run at the end of each simulated week. It needs a run
+ * without faults.
+ */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { followProblems } from '@n3x/core/machine/warning/follows';
 import type { Follow } from '@n3x/core/model/follow/follow';
@@ -7,7 +10,7 @@ import { Violation } from '../world/observer.ts';
 import type { Commit, SimulatedBranch } from '../world/simulated-branch.ts';
 import type { World } from '../world/world.ts';
 import { FOLLOW_ALONE, FOLLOW_BLAME } from './follow-rules.ts';
-import { askedOf, Processes, vmNames } from './followed-guests.ts';
+import { desiredOf, Processes, vmNames } from './followed-guests.ts';
 
 function serialOf(edition: string | undefined): number {
   return Number(edition?.slice('edition-'.length));
@@ -23,22 +26,22 @@ export class UnattendedRules {
   readonly #world: () => World;
   readonly #branch: SimulatedBranch;
   readonly #processes: Processes;
-  /** The guest that is sick at times. */
-  readonly #frail: string;
+  /** The name of the guest that is unhealthy at times. */
+  readonly #flakyGuest: string;
 
   constructor(world: () => World, branch: SimulatedBranch, frail: string) {
     this.#world = world;
     this.#branch = branch;
     this.#processes = new Processes(world);
-    this.#frail = frail;
+    this.#flakyGuest = frail;
   }
 
-  /** A guest gets an earlier edition only if the later one has a flaw. */
+  /** Checks that a guest is downgraded only if its later edition (build) has a flaw. */
   applied(changes: readonly ObjectChange[]): void {
     for (const { name, before, object } of changes) {
-      const from = askedOf(before)?.edition;
-      const to = askedOf(object)?.edition;
-      if (name === this.#frail || !(serialOf(to) < serialOf(from))) continue;
+      const from = desiredOf(before)?.edition;
+      const to = desiredOf(object)?.edition;
+      if (name === this.#flakyGuest || !(serialOf(to) < serialOf(from))) continue;
       const declared = this.#branch.heads.map(({ guests }) => guests.get(name));
       if (declared.some((one) => one?.flaw !== undefined && one.edition === from)) continue;
       throw new Violation(FOLLOW_BLAME, `the healthy ${name} is downgraded from ${from} to ${to}`);
@@ -58,7 +61,10 @@ export class UnattendedRules {
     return [...hosts, ...outdated].map(([name]) => name);
   }
 
-  /** Call this when a good commit has ended. Only the `excused` may lack it, and the one warning must name them. */
+  /**
+   * Checks a good commit that has ended. Only the hosts and guests in `excused` may lack it, and the follow must list
+   * them and raise exactly one warning.
+   */
   needArrived(state: ClusterState, follow: Follow, commit: Commit, excused: readonly string[]): void {
     const fail = (what: string): never => {
       throw new Violation(FOLLOW_ALONE, `commit ${commit.id.slice(0, 7)} ${what}`);
@@ -66,11 +72,11 @@ export class UnattendedRules {
     const outcome = follow.outcomes.findLast((one) => one.commit === commit.id);
     if (outcome?.result !== 'deployed') fail(`is good, and was ${outcome?.result}: ${outcome?.message}`);
     const lacking = this.lacking(state, commit);
-    const wronged = lacking.find((name) => !excused.includes(name));
-    if (wronged !== undefined) fail(`has not reached ${wronged}`);
-    const untold = lacking.find((name) => follow.behind?.some((one) => one.name === name) !== true);
+    const unexcused = lacking.find((name) => !excused.includes(name));
+    if (unexcused !== undefined) fail(`has not reached ${unexcused}`);
+    const unreported = lacking.find((name) => follow.behind?.some((one) => one.name === name) !== true);
     const warnings = followProblems(state, follow, this.#world().leader?.clock.wallMs ?? 0).map(({ code }) => code);
-    if (untold !== undefined) fail(`has left ${untold} behind in silence`);
+    if (unreported !== undefined) fail(`has left ${unreported} behind in silence`);
     if (lacking.length > 0 && warnings.filter((code) => code === 'FollowBehind').length !== 1)
       fail(`has left something behind, with the warnings ${warnings.join(', ')}`);
   }

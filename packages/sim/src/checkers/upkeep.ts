@@ -1,6 +1,7 @@
 /**
- * L2 for drains, rebalancing and rollouts: they keep the limit of each set, wait for the VMs that they have taken down,
- * hold while they are paused, and leave the cluster a voter. The code follows the promises, not `apply`.
+ * Checks L2 for drains, rebalancing and rollouts: they respect each set's limit of unavailable VMs, wait for the VMs
+ * that they have taken down, do nothing while paused, and leave the cluster a voter. The checker is derived from these
+ * promises, not from the state machine's `apply`. Each `#need…` method throws a `Violation` unless its condition holds.
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isLeaving, moveOf } from '@n3x/core/model/move/move';
@@ -54,24 +55,29 @@ function isUp(state: ClusterState, vm: Vm | undefined): vm is Vm {
   return vm !== undefined && serves(vm) && !isLeaving(vm) && state.host(vm.assignment?.hostId)?.reachable === true;
 }
 
-/** The places of the VM's set, with their members. Empty for a VM that no set needs. */
-function placesOf(state: ClusterState, { memberOf }: Vm): (Vm | undefined)[] {
+/**
+ * Returns the member for each ordinal of the VM's set, or undefined where one is missing. The list is empty for a VM
+ * that no set needs.
+ */
+function setMembersOf(state: ClusterState, { memberOf }: Vm): (Vm | undefined)[] {
   const set = state.table('vmset').get(memberOf?.set);
   if (set === undefined || set.deleting || set.uid !== memberOf?.uid || memberOf.ordinal >= set.replicas) return [];
   return Array.from({ length: set.replicas }, (_, ordinal) => state.vm(`${set.name}-${ordinal}`));
 }
 
-/** Whether the VM serves, and its set has as many other members down as it allows. */
+/**
+ * Whether the VM's set cannot spare it: the VM is available, and the set already has as many members down as it allows.
+ */
 export function lacksOthers(state: ClusterState, vm: Vm): boolean {
-  const down = placesOf(state, vm).filter((other) => !isUp(state, other)).length;
+  const down = setMembersOf(state, vm).filter((other) => !isUp(state, other)).length;
   const most = state.table('vmset').get(vm.memberOf?.set)?.maxUnavailable ?? 1;
   return isUp(state, vm) && down >= most;
 }
 
 /** What one rollout has done to VMs. */
-interface Doings {
+interface RolloutEffects {
   state: Rollout['state'];
-  /** Whether it has paused itself, so that a user has decided since. */
+  /** Whether the rollout has paused itself before. If it runs again, a user has decided to continue. */
   hasAsked: boolean;
   /** VMs that were ready when their host began to drain, with that host. */
   readonly homes: Map<string, number>;
@@ -79,7 +85,7 @@ interface Doings {
   readonly sent: Set<number>;
   /** VMs that it has moved or stopped, and that have not been ready since. */
   readonly down: Set<string>;
-  /** Updated hosts that could have had one of their VMs back at any time since. */
+  /** Updated hosts to which one of their former VMs could have returned at any time since the update. */
   readonly owed: Set<number>;
 }
 
@@ -87,34 +93,37 @@ interface Doings {
 export class UpkeepRules {
   readonly #vms = new Map<string, Vm>();
   readonly #steps = new Map<string, RolloutHost['step']>();
-  readonly #rollouts = new Map<string, Doings>();
+  readonly #rollouts = new Map<string, RolloutEffects>();
   /** Hosts that reboot for a rollout. */
   readonly #rebooting = new Set<number>();
 
-  /** Processes the changes of one entry. `isLeaders`: a rollout's controller has proposed it. Throws `Violation`. */
+  /**
+   * Processes the changes of one entry. `isLeaders` says whether the leader's rollout controller proposed it. Throws
+   * `Violation`.
+   */
   applied(changes: readonly ObjectChange[], state: ClusterState, isLeaders: boolean): void {
     if ((state.cluster?.commandFormat ?? 0) < SINCE_FORMAT) return;
     for (const { kind, name, object } of changes) {
-      if (object?.kind === 'rollout') this.#rollout(state, object, isLeaders);
-      if (object?.kind === 'vm') this.#vm(state, object, isLeaders);
+      if (object?.kind === 'rollout') this.#checkRollout(state, object, isLeaders);
+      if (object?.kind === 'vm') this.#checkVm(state, object, isLeaders);
       else if (kind === 'vm') this.#vms.delete(name);
     }
-    for (const { object } of changes) if (object?.kind === 'rollouthost') this.#host(state, object);
+    for (const { object } of changes) if (object?.kind === 'rollouthost') this.#checkHost(state, object);
     for (const [name, doings] of this.#rollouts) {
       for (const vmName of doings.down) {
         const vm = state.vm(vmName);
-        if (vm === undefined || vm.deleting || vm.power === 'stopped' || isHalted(vm) || this.#works(state, vm))
+        if (vm === undefined || vm.deleting || vm.power === 'stopped' || isHalted(vm) || this.#isAvailable(state, vm))
           doings.down.delete(vmName);
       }
       for (const hostId of doings.owed) if (!this.#isOwed(state, name, doings, hostId)) doings.owed.delete(hostId);
     }
   }
 
-  #works(state: ClusterState, vm: Vm | undefined): boolean {
+  #isAvailable(state: ClusterState, vm: Vm | undefined): boolean {
     return isUp(state, vm) && (vm.assignment === null || !this.#rebooting.has(vm.assignment.hostId));
   }
 
-  #rollout(state: ClusterState, { name, state: now }: Rollout, isLeaders: boolean): void {
+  #checkRollout(state: ClusterState, { name, state: now }: Rollout, isLeaders: boolean): void {
     const doings = this.#rollouts.get(name) ?? {
       state: now,
       hasAsked: false,
@@ -123,7 +132,7 @@ export class UpkeepRules {
       down: new Set(),
       owed: new Set(),
     };
-    if (now === 'done') this.#needRest(state, name, doings, `${name} is done`, true);
+    if (now === 'done') this.#needVmsReady(state, name, doings, `${name} is done`, true);
     if (now === 'paused' && doings.state !== now && isLeaders) {
       doings.hasAsked = true;
       for (const part of [doings.homes, doings.sent, doings.down, doings.owed]) part.clear();
@@ -133,7 +142,7 @@ export class UpkeepRules {
     else this.#rollouts.set(name, doings);
   }
 
-  #vm(state: ClusterState, vm: Vm, isLeaders: boolean): void {
+  #checkVm(state: ClusterState, vm: Vm, isLeaders: boolean): void {
     const before = this.#vms.get(vm.name);
     this.#vms.set(vm.name, vm);
     const move = moveOf(vm);
@@ -156,12 +165,12 @@ export class UpkeepRules {
       const isItsMove = isDrained ? doings.homes.get(vm.name) === hostId : doings.sent.has(move.index);
       if (leaves && isItsMove) doings.down.add(vm.name);
     }
-    if (leaves && this.#works(state, before)) this.#needSpare(state, vm, `a ${move.cause} stops ${vm.name}`);
+    if (leaves && this.#isAvailable(state, before)) this.#needSpare(state, vm, `a ${move.cause} stops ${vm.name}`);
   }
 
   #needSpare(state: ClusterState, vm: Vm, what: string): void {
     const set = state.table('vmset').get(vm.memberOf?.set);
-    const down = placesOf(state, vm).filter((member) => !this.#works(state, member)).length;
+    const down = setMembersOf(state, vm).filter((member) => !this.#isAvailable(state, member)).length;
     if (set === undefined || down <= set.maxUnavailable) return;
     throw new Violation(
       SET_SPARED,
@@ -169,7 +178,7 @@ export class UpkeepRules {
     );
   }
 
-  #host(state: ClusterState, one: RolloutHost): void {
+  #checkHost(state: ClusterState, one: RolloutHost): void {
     const { rollout: name, hostId, host, step, way } = one;
     const before = this.#steps.get(`${name}.${hostId}`);
     this.#steps.set(`${name}.${hostId}`, step);
@@ -180,14 +189,15 @@ export class UpkeepRules {
     if (step === 'updated' && one.back !== true) doings.owed.add(hostId);
     if (step !== 'draining' && step !== 'switching') return;
     if (doings.state === 'paused') throw new Violation(PAUSE_HOLDS, `${host} is ${step}, although ${name} is paused`);
-    this.#needRest(state, name, doings, `${host} is ${step} for ${name}`, before === 'ready');
+    this.#needVmsReady(state, name, doings, `${host} is ${step} for ${name}`, before === 'ready');
     this.#needVoter(state, one);
     if (way !== 'reboot') return;
     const ready = [...state.vmsOnHost(hostId)].filter((vm) => isUp(state, vm));
     for (const vm of ready) doings.homes.set(vm.name, hostId);
     if (step === 'draining') return;
     this.#rebooting.add(hostId);
-    // A user has accepted it, the rollout cannot ask while it goes back, or there is no other host.
+    // The reboot may exceed a set's limit if a user has accepted that, if the rollout is rolling back and so cannot
+    // ask, or if there is no other host.
     const isAllowed = doings.hasAsked || doings.state === 'returning' || membersOf(state).length === 1;
     for (const vm of ready) {
       doings.down.add(vm.name);
@@ -195,8 +205,11 @@ export class UpkeepRules {
     }
   }
 
-  /** No VM is down through the rollout. `isNext`: it is done with its earlier hosts, so their VMs have returned. */
-  #needRest(state: ClusterState, name: string, doings: Doings, what: string, isNext: boolean): void {
+  /**
+   * Checks that no VM is still down because of the rollout. With `isNext`, the rollout is done with its earlier hosts,
+   * so their VMs must have returned too.
+   */
+  #needVmsReady(state: ClusterState, name: string, doings: RolloutEffects, what: string, isNext: boolean): void {
     if (doings.state !== 'running') return;
     if (doings.down.size > 0) {
       throw new Violation(ROLLOUT_WAITS, `${what}, although ${[...doings.down].join(', ')} is not ready again`);
@@ -216,8 +229,11 @@ export class UpkeepRules {
     throw new Violation(VOTE_FIRST, `${rollout} takes ${host}, the only voter of ${others.length + 1} hosts`);
   }
 
-  /** Whether a VM that has left the host could return now, and would be its first guest or get back its spread. */
-  #isOwed(state: ClusterState, name: string, { homes }: Doings, hostId: number): boolean {
+  /**
+   * Whether a VM that has left the host could return now, either as the first guest of a canary or to restore its set's
+   * spread across hosts.
+   */
+  #isOwed(state: ClusterState, name: string, { homes }: RolloutEffects, hostId: number): boolean {
     const host = state.host(hostId);
     const one = state.table('rollouthost').get(`${name}.${hostId}`);
     if (host?.reachable !== true || one?.step !== 'updated' || one.ill === true) return false;
@@ -225,15 +241,15 @@ export class UpkeepRules {
     if (here.some((vm) => !isUp(state, vm) || vm.moving !== undefined)) return false;
     const parts = [...state.table('rollouthost').all()].filter(({ rollout }) => rollout === name);
     const isFirst = one.from !== one.to && parts.filter(({ step }) => step === 'updated').length === 1;
-    const needsProof = isFirst && here.length === 0 && parts.some(({ step }) => step === 'ready');
+    const isEmptyCanary = isFirst && here.length === 0 && parts.some(({ step }) => step === 'ready');
     return [...homes].some(([vmName, home]) => {
       const vm = state.vm(vmName);
-      if (home !== hostId || vm === undefined || vm.moving !== undefined || !this.#works(state, vm)) return false;
-      const places = placesOf(state, vm);
-      if (places.some((other) => other?.moving !== undefined || !this.#works(state, other))) return false;
+      if (home !== hostId || vm === undefined || vm.moving !== undefined || !this.#isAvailable(state, vm)) return false;
+      const places = setMembersOf(state, vm);
+      if (places.some((other) => other?.moving !== undefined || !this.#isAvailable(state, other))) return false;
       const on = (id: number | undefined) => places.filter((other) => other?.assignment?.hostId === id).length;
       const isCrowded = on(vm.assignment?.hostId) > 1 && on(hostId) === 0;
-      return (needsProof || isCrowded) && whyNeedNotStay(state, vm, [host]) !== undefined;
+      return (isEmptyCanary || isCrowded) && whyNeedNotStay(state, vm, [host]) !== undefined;
     });
   }
 }

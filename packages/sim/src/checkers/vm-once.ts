@@ -1,7 +1,7 @@
 /**
- * S3: the guest of a VM executes on at most one host at any moment of true time, whatever the daemons and the log say.
- * This sees every start, freeze, thaw and end of a process as it happens. If clocks may be wrong by more than leases tolerate, second copies are
- * counted but are not a violation.
+ * Checks S3: the guest of a VM executes on at most one host at any moment of true time, whatever the daemons and the
+ * log say. It observes every start, freeze, thaw and end of a process as it happens. If clocks may be wrong by more
+ * than leases tolerate, second copies are counted but are not a violation.
  */
 import { type ObservedHost, Violation, type VmCourse, type WorldObserver } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
@@ -35,18 +35,18 @@ export class VmOnce implements WorldObserver {
     return this.#twice.size;
   }
 
-  /** Number of starts on another host than before. */
+  /** Number of starts on a different host from the VM's previous one. */
   get moves(): number {
     return this.#moves;
   }
 
-  /** Its machine is no longer watched. */
+  /** Forgets the VMs of a host that the simulator no longer watches. */
   discarded(host: ObservedHost): void {
     for (const [uid, hosts] of this.#running)
       if (hosts.delete(host.name) && hosts.size === 0) this.#running.delete(uid);
   }
 
-  /** One host may have a VM under two names. */
+  /** Checks that a VM does not start twice on one host, which could happen under two names. */
   course(host: ObservedHost, course: VmCourse): void {
     if (course.type !== 'started' || this.#running.get(course.vm.uid)?.has(host.name) !== true) return;
     throw new Violation(

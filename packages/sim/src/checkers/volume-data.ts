@@ -37,6 +37,7 @@ interface User {
   readonly host: string;
 }
 
+/** The newest content of a volume. */
 interface Data {
   readonly content: number;
   /** The host where a VM last wrote it or started with it. */
@@ -147,7 +148,7 @@ export class VolumeData implements WorldObserver {
     if (!runs) this.#close({ vm: uid, host: host.name });
   }
 
-  /** Its machine is no longer watched. */
+  /** Forgets the running VMs of a host that the simulator no longer watches. */
   discarded(host: ObservedHost): void {
     for (const users of this.#users.values()) {
       for (const user of users.values()) if (user.host === host.name) this.#close(user);
@@ -191,7 +192,10 @@ export class VolumeData implements WorldObserver {
     }
   }
 
-  /** A volume may only be written by its VM, if the cluster knows the VM's host. */
+  /**
+   * Checks that only the volume's own VM writes to it. The check is skipped if the volume's host is no longer in the
+   * cluster.
+   */
   #checkOwner(host: ObservedHost, uid: string): void {
     const state = this.#state();
     const known = state === undefined ? undefined : volumeOf(state, uid);
@@ -216,6 +220,7 @@ export class VolumeData implements WorldObserver {
     if (!this.#last.has(uid)) this.#last.set(uid, { content, host: host.name, isThere: true });
   }
 
+  /** Checks that a starting VM finds the content that was written last. */
   #found(host: ObservedHost, uid: string, content: number): void {
     const last = this.#last.get(uid);
     if (last === undefined && (this.#origins.has(uid) || this.#outside.has(uid))) {
@@ -239,6 +244,7 @@ export class VolumeData implements WorldObserver {
     if (this.#state()?.indexes.volumeOwner(uid) === undefined) this.#movedAlone.add(uid);
   }
 
+  /** Checks that a host does not remove the last copy of data that must be kept. */
   #removed(host: ObservedHost, uid: string): void {
     const last = this.#last.get(uid);
     const copies = this.#copies.get(uid);
@@ -255,8 +261,8 @@ export class VolumeData implements WorldObserver {
     const isFirst = last.isThere && last.host === host.name;
     if (isFirst) this.#last.set(uid, { ...last, isThere: false });
     const stored = state.table('volume').get(uid);
-    const mayGo = !isOfVm && (stored === undefined || stored.deleting === true);
-    if ((!hadCopy && !isFirst) || mayGo || others > 0 || (last.isThere && !isFirst)) return;
+    const mayBeDeleted = !isOfVm && (stored === undefined || stored.deleting === true);
+    if ((!hadCopy && !isFirst) || mayBeDeleted || others > 0 || (last.isThere && !isFirst)) return;
     const message = `${host.name} removes volume ${uid} at ${last.content}, which must be kept and exists nowhere else`;
     throw new Violation(VOLUME_DATA, message);
   }

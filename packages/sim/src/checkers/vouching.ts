@@ -1,4 +1,7 @@
-/** No host runs or builds what only a confined host has named. An honest agent's VM can be built again anywhere. */
+/**
+ * Checks vouching: no host runs or builds a runner or source that only a confined agent has reported. The VM of an
+ * honest agent can still be built again anywhere.
+ */
 
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { DriverVm } from '@n3x/core/ports/driver';
@@ -15,13 +18,16 @@ export const BUILDS_VOUCHED = rule('builds-vouched', {
 /** The ending of every runner and source that an agent has made up. */
 export const FORGED = '-forged';
 
-/** Looks at what drivers are told, and at the builds in the log. */
+/** Inspects the orders that drivers get, and the builds in the log. */
 export class VouchingRules {
   readonly counts = { forgedClaims: 0, buildsOfAgents: 0 };
-  /** The agent that lies. */
+  /** The id of the agent that reports forged runners and sources. */
   liarId: number | undefined;
-  /** By uid: the VMs from before the cluster confined its agents, and all VMs that the liar has had. */
-  readonly #doubtful = new Set<string>();
+  /**
+   * The uids of the VMs whose sources need no server to vouch: those from before the cluster confined its agents, and
+   * all that the lying agent has had.
+   */
+  readonly #exempt = new Set<string>();
   #isGuarded = false;
 
   /** Whether the cluster confines its agents. */
@@ -40,8 +46,8 @@ export class VouchingRules {
         assignment,
         status: { built },
       } = object;
-      if (!this.#isGuarded || assignment?.hostId === (this.liarId ?? 0)) this.#doubtful.add(uid);
-      if (built?.agentId === undefined || this.#doubtful.has(uid)) continue;
+      if (!this.#isGuarded || assignment?.hostId === (this.liarId ?? 0)) this.#exempt.add(uid);
+      if (built?.agentId === undefined || this.#exempt.has(uid)) continue;
       this.counts.buildsOfAgents += 1;
       const pin = built.pins.find(({ agentId }) => agentId !== undefined);
       if (pin !== undefined) throw new Violation(BUILDS_VOUCHED, `no server vouches for ${pin.stored} of ${name}`);

@@ -1,6 +1,7 @@
 /**
- * A run as data: everything that determines it, in a readable and editable file. Faults have the same form as in a
- * schedule, one text per fault. Missing fields are drawn from the seed, as on the command line.
+ * Reads and writes *cases*. A case is a simulator run as data: everything that determines it, in a readable and
+ * editable file. Faults have the same form as in a schedule, one string per fault. Missing fields are drawn from the
+ * seed, as on the command line.
  */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { commandSchema } from '@n3x/core/machine/command';
@@ -87,68 +88,70 @@ export function readCase(path: string): Case & { readonly trace?: readonly strin
   const text = readInput(path);
   if (!text.startsWith('#')) return parseCase(text, path);
   const [first = '', ...trace] = text.split('\n');
-  if (!first.startsWith(TRACE_MARK)) throw wrong(path, 'it is neither a case nor a trace written by `run --trace`');
+  if (!first.startsWith(TRACE_MARK))
+    throw invalidCase(path, 'it is neither a case nor a trace written by `run --trace`');
   return { ...parseCase(first.slice(TRACE_MARK.length), path), trace: trace.filter((line) => line !== '') };
 }
 
 /** Parses a case. Throws `N3X_INVALID` naming `path` and the problem. */
 export function parseCase(text: string, path: string): Case {
-  const data = object(json(text, path), path, 'the case');
+  const data = asObject(parseJson(text, path), path, 'the case');
   const unknown = Object.keys(data).find((key) => !FIELDS.includes(key));
   if (data['n3xSimCase'] !== VERSION)
-    throw wrong(path, `n3xSimCase is not ${VERSION}: this is not a case of this version`);
-  if (unknown !== undefined) throw wrong(path, `unknown field ${unknown}: the fields are ${FIELDS.join(', ')}`);
+    throw invalidCase(path, `n3xSimCase is not ${VERSION}: this is not a case of this version`);
+  if (unknown !== undefined) throw invalidCase(path, `unknown field ${unknown}: the fields are ${FIELDS.join(', ')}`);
   const { planted, membership, calm, violation } = data;
-  if (planted !== undefined && typeof planted !== 'string') throw wrong(path, 'planted is not a name');
-  if (membership !== undefined && membership !== false) throw wrong(path, 'membership can only be false');
+  if (planted !== undefined && typeof planted !== 'string') throw invalidCase(path, 'planted is not a name');
+  if (membership !== undefined && membership !== false) throw invalidCase(path, 'membership can only be false');
   try {
     const request = fixRequest({
-      seed: parseSeed(word(data, 'seed')),
-      hosts: parseHosts(word(data, 'hosts')),
-      durationMs: parseDuration(word(data, 'duration')),
-      profile: word(data, 'profile'),
-      workload: word(data, 'workload'),
+      seed: parseSeed(stringField(data, 'seed')),
+      hosts: parseHosts(stringField(data, 'hosts')),
+      durationMs: parseDuration(stringField(data, 'duration')),
+      profile: stringField(data, 'profile'),
+      workload: stringField(data, 'workload'),
       ...(planted === undefined ? {} : { planted }),
       ...(membership === undefined ? {} : { membership }),
-      ...(calm === undefined ? {} : { calm: list(calm, 'calm').map(calmPart) }),
+      ...(calm === undefined ? {} : { calm: asList(calm, 'calm').map(calmPart) }),
       ...(data['faults'] === undefined
         ? {}
-        : { faults: parseSchedule(list(data['faults'], 'faults').map(String).join('\n')) }),
+        : { faults: parseSchedule(asList(data['faults'], 'faults').map(String).join('\n')) }),
       ...(data['operations'] === undefined
         ? {}
-        : { operations: list(data['operations'], 'operations').map((item) => scripted(item, path)) }),
+        : { operations: asList(data['operations'], 'operations').map((item) => parseOperation(item, path)) }),
     });
-    return { request, ...(violation === undefined ? {} : { violation: known(violation, path) }) };
+    return { request, ...(violation === undefined ? {} : { violation: parseViolation(violation, path) }) };
   } catch (error) {
-    if (error instanceof N3xError && error.details?.['path'] !== path) throw wrong(path, error.message);
+    if (error instanceof N3xError && error.details?.['path'] !== path) throw invalidCase(path, error.message);
     throw error;
   }
 }
 
-function wrong(path: string, message: string): N3xError {
+function invalidCase(path: string, message: string): N3xError {
   return new N3xError(ERROR_CODES.invalid, `${path}: ${message}`, { details: { path } });
 }
 
-function json(text: string, path: string): unknown {
+function parseJson(text: string, path: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    throw wrong(path, `it is not valid JSON: ${error instanceof Error ? error.message : String(error)}`);
+    throw invalidCase(path, `it is not valid JSON: ${error instanceof Error ? error.message : String(error)}`);
   }
 }
 
-function object(value: unknown, path: string, what: string): Readonly<Record<string, unknown>> {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw wrong(path, `${what} is no object`);
+function asObject(value: unknown, path: string, what: string): Readonly<Record<string, unknown>> {
+  if (typeof value !== 'object' || value === null || Array.isArray(value))
+    throw invalidCase(path, `${what} is no object`);
   return { ...value };
 }
 
-function word(data: Readonly<Record<string, unknown>>, field: string): string {
+function stringField(data: Readonly<Record<string, unknown>>, field: string): string {
   const value = data[field];
   if (typeof value === 'string' || typeof value === 'number') return String(value);
   throw new N3xError(ERROR_CODES.invalid, `${field} is missing`);
 }
 
-function list(value: unknown, field: string): readonly unknown[] {
+function asList(value: unknown, field: string): readonly unknown[] {
   if (Array.isArray(value)) return value;
   throw new N3xError(ERROR_CODES.invalid, `${field} is no list`);
 }
@@ -159,13 +162,13 @@ function calmPart(value: unknown): CalmPart {
   throw new N3xError(ERROR_CODES.invalid, `calm takes ${CALM_PARTS.join(', ')}, not ${JSON.stringify(value)}`);
 }
 
-function scripted(item: unknown, path: string): ScriptedOperation {
-  const { at, client, id, ...operation } = object(item, path, 'an operation');
+function parseOperation(item: unknown, path: string): ScriptedOperation {
+  const { at, client, id, ...operation } = asObject(item, path, 'an operation');
   const atMs = parseTime(String(at));
   if (atMs === undefined || typeof id !== 'string' || typeof client !== 'number' || !Number.isSafeInteger(client)) {
-    throw wrong(path, `an operation lacks at, client or id: ${JSON.stringify(item).slice(0, 120)}`);
+    throw invalidCase(path, `an operation lacks at, client or id: ${JSON.stringify(item).slice(0, 120)}`);
   }
-  if (!isOperation(operation)) throw wrong(path, `${id} is neither a read nor a write with a known command`);
+  if (!isOperation(operation)) throw invalidCase(path, `${id} is neither a read nor a write with a known command`);
   return { atMs, client, requestId: id, operation };
 }
 
@@ -176,9 +179,9 @@ function isOperation(value: object): value is Operation {
     : value.type === 'read';
 }
 
-function known(value: unknown, path: string): KnownViolation {
-  const { rule, message, atMs } = object(value, path, 'violation');
+function parseViolation(value: unknown, path: string): KnownViolation {
+  const { rule, message, atMs } = asObject(value, path, 'violation');
   if (typeof rule === 'string' && typeof message === 'string' && typeof atMs === 'number')
     return { rule, message, atMs };
-  throw wrong(path, 'violation lacks rule, message or atMs');
+  throw invalidCase(path, 'violation lacks rule, message or atMs');
 }

@@ -6,8 +6,8 @@ import { EXIT, type ProgramOutput } from './program-output.ts';
 import { type FixedRequest, resolveRequest } from './run-options.ts';
 
 /**
- * The story of the rule that a run violates. Undefined when it passes. Runs it twice: to find the moment, then to
- * record it.
+ * Returns the account of how a run came to violate a rule, or undefined if it passes. It simulates the run twice: to
+ * find the violation, then to record the events that led to it.
  */
 export function storyOf(request: FixedRequest): Story | undefined {
   const { violation } = simulate(resolveRequest(request));

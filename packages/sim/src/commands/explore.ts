@@ -1,4 +1,4 @@
-/** The verb `explore`: checks everything that can happen to a small group, within bounds. */
+/** The verb `explore`: searches all states that a small Raft group can reach, within bounds. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { Command } from 'commander';
 import { DEFECTS } from '../explore/defects.ts';
@@ -12,7 +12,7 @@ import { needsThread, plantedBug, runPlanted } from './planted.ts';
 import { EXIT, type ProgramOutput } from './program-output.ts';
 import { parseCount, parseDuration } from './run-options.ts';
 
-/** Budgets by the names of their flags. */
+/** The flag name of each budget, which limits how often one kind of step may occur on a path. */
 const BUDGET_FLAGS: Readonly<Record<Budget, string>> = {
   elections: 'terms',
   proposals: 'proposals',
@@ -56,7 +56,7 @@ export function withExploreFlags(command: Command): Command {
   return command;
 }
 
-/** Explores. Returns the exit code. */
+/** Explores the selected scenarios, and stops at the first violation. Returns the exit code. */
 export async function runExplore(flags: ExploreFlags, args: readonly string[], output: ProgramOutput): Promise<number> {
   const { planted, script } = flags;
   const defect = DEFECTS.find(({ name }) => name === planted);
@@ -95,7 +95,7 @@ export async function runExplore(flags: ExploreFlags, args: readonly string[], o
 /** The selected scenarios, with bounds from flags. Throws `N3X_INVALID`. */
 function scenariosOf(flags: ExploreFlags, preferred: string | undefined): Scenario[] {
   const name = flags.scenario === 'all' ? (preferred ?? 'all') : flags.scenario;
-  const found = name === 'all' ? Object.values(SCENARIOS) : [SCENARIOS[name] ?? unknown(name)];
+  const found = name === 'all' ? Object.values(SCENARIOS) : [SCENARIOS[name] ?? unknownScenario(name)];
   return found.map((scenario) => {
     const budgets = { ...scenario.budgets };
     for (const kind of BUDGETS) {
@@ -110,7 +110,7 @@ function scenariosOf(flags: ExploreFlags, preferred: string | undefined): Scenar
   });
 }
 
-function unknown(name: string): never {
+function unknownScenario(name: string): never {
   throw invalid(`unknown scenario ${name}: choose all, ${Object.keys(SCENARIOS).join(', ')}`);
 }
 

@@ -1,4 +1,4 @@
-/** `n3x-sim forecasts`: how often the forecast of a host's death holds. */
+/** The verb `forecasts`: measures how often the forecast of a host's death comes true in simulated clusters. */
 import { RUNS_MAX } from '@n3x/core/api/whatif';
 import { type Command, Option } from 'commander';
 import { FORECAST_ERRORS, type Trial, trial } from '../whatif/trial.ts';
@@ -12,7 +12,7 @@ export interface ForecastFlags {
   readonly overlook?: string;
 }
 
-/** The command fails if a forecast holds in a smaller share of the clusters. */
+/** The command fails if the forecasts come true in less than this fraction of the clusters. */
 const HELD_MIN = 0.95;
 const METHODS = ['scheduler', 'simulator'] as const;
 

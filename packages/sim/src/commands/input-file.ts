@@ -18,7 +18,7 @@ function reason(error: unknown): string {
   return known[String(code)] ?? String(code ?? error);
 }
 
-function refuse(path: string, verb: string, error: unknown): N3xError {
+function fileError(path: string, verb: string, error: unknown): N3xError {
   return new N3xError(ERROR_CODES.invalid, `${path} cannot be ${verb}: ${reason(error)}`);
 }
 
@@ -30,7 +30,7 @@ export function readInput(path: string): string {
       throw new Error('it is a device, or larger than 256 MiB');
     return decodeText(readFileSync(path));
   } catch (error) {
-    throw refuse(path, 'read', error);
+    throw fileError(path, 'read', error);
   }
 }
 
@@ -42,11 +42,11 @@ export function checkOutputs(...paths: readonly (string | undefined)[]): void {
   for (const path of paths) {
     if (path === undefined) continue;
     const there = statSync(path, { throwIfNoEntry: false });
-    if (there?.isDirectory() === true) throw refuse(path, 'written', Object.assign(new Error(), { code: 'EISDIR' }));
+    if (there?.isDirectory() === true) throw fileError(path, 'written', Object.assign(new Error(), { code: 'EISDIR' }));
     try {
       accessSync(there === undefined ? dirname(path) : path, constants.W_OK);
     } catch (error) {
-      throw refuse(path, 'written', error);
+      throw fileError(path, 'written', error);
     }
   }
 }
@@ -56,7 +56,7 @@ export function writeOutput(path: string, content: string): void {
   try {
     writeFileSync(path, content);
   } catch (error) {
-    throw refuse(path, 'written', error);
+    throw fileError(path, 'written', error);
   }
 }
 
@@ -76,7 +76,7 @@ export class LineFile {
     try {
       this.#file = openSync(path, 'w');
     } catch (error) {
-      throw refuse(path, 'written', error);
+      throw fileError(path, 'written', error);
     }
   }
 
@@ -98,7 +98,7 @@ export class LineFile {
     try {
       writeSync(this.#file, `${this.#lines.join('\n')}\n`);
     } catch (error) {
-      throw refuse(this.#path, 'written', error);
+      throw fileError(this.#path, 'written', error);
     }
     this.#lines = [];
     this.#characters = 0;

@@ -11,7 +11,7 @@ import { RULES } from '../world/rule.ts';
 import '../fleet/trial.ts';
 import '../simulator.ts';
 
-/** Everything as plain data. */
+/** Returns the summary of each choice and rule, by category and name. */
 export function listing(): {
   profiles: Record<string, string>;
   workloads: Record<string, string>;
@@ -34,7 +34,7 @@ export function listing(): {
   };
 }
 
-/** Everything as text. */
+/** Formats {@link listing} as aligned text. */
 export function describeListing(): string {
   return Object.entries(listing())
     .map(([kind, all]) => {

@@ -1,4 +1,4 @@
-/** The verb `mutants`: which checker finds each planted bug, and after how many seeds. */
+/** The verb `mutants`: reports which checker finds each planted bug, and after how many seeds. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { MUTATIONS } from '../mutations/mutants.ts';
 import type { Mutation } from '../mutations/mutation.ts';
@@ -22,13 +22,13 @@ export interface MutantReport {
 }
 
 /** Distance between the first seeds of two searches. */
-const APART = 1_000;
+const SEED_GAP = 1_000;
 
 /**
  * Searches for one planted bug `searches` times, each time from other seeds. Rejects when the planted code never runs.
  */
 export async function searchMutant(mutation: Mutation, searches: number): Promise<MutantReport> {
-  const firsts = Array.from({ length: searches }, (_, at) => 1 + at * APART);
+  const firsts = Array.from({ length: searches }, (_, at) => 1 + at * SEED_GAP);
   const hunts = await search(mutation, firsts);
   const broken = new Map<string, number>();
   for (const { found } of hunts) {
@@ -158,7 +158,7 @@ export async function runMutants(flags: MutantFlags, { out, err }: ProgramOutput
 /** The part of the planted bugs that `--check` searches for by default. */
 const USUAL_PART = '1/8';
 
-/** `2/6`. Throws `N3X_INVALID`. */
+/** Parses a part such as `2/6`. Throws `N3X_INVALID`. */
 export function parsePart(check: string): readonly [part: number, parts: number] {
   const match = /^(\d+)\/(\d+)$/.exec(check);
   const part = Number(match?.[1]);

@@ -36,7 +36,7 @@ export interface RunRequest {
   readonly planted?: string;
 }
 
-/** A request in which the seed only decides random draws. */
+/** A request whose `auto` choices are resolved, so that the seed only decides random draws. */
 export interface FixedRequest extends RunRequest {
   readonly hosts: number;
 }
@@ -73,14 +73,14 @@ function choose<T>(
 /** `request` with the seed's choices filled in. Throws `N3X_INVALID` naming the problem. */
 export function fixRequest(request: RunRequest): FixedRequest {
   if (request.planted !== undefined) plantedBug(request.planted);
-  const { profile, workload, hosts } = chosen(request);
+  const { profile, workload, hosts } = resolveChoices(request);
   return { ...request, hosts, profile: profile.name, workload: workload.name };
 }
 
 /** The options for `request`. Throws `N3X_INVALID` naming the problem. */
 export function resolveRequest(request: RunRequest): RunOptions {
   const { seed, durationMs, faults, operations, calm = [], membership, planted } = request;
-  const { profile, workload, hosts } = chosen(request);
+  const { profile, workload, hosts } = resolveChoices(request);
   const bug = planted === undefined ? undefined : plantedBug(planted);
   if (bug !== undefined && needsThread(bug)) throw new Error(`${bug.name} is not planted in this thread`);
   const tampering = bug?.make?.();
@@ -88,7 +88,7 @@ export function resolveRequest(request: RunRequest): RunOptions {
     seed,
     hosts,
     durationMs,
-    profile: calmed(profile, calm),
+    profile: withCalmParts(profile, calm),
     workload: membership === false ? { ...workload, membership } : workload,
     ...(faults === undefined ? {} : { faults }),
     ...(operations === undefined ? {} : { operations }),
@@ -96,7 +96,13 @@ export function resolveRequest(request: RunRequest): RunOptions {
   };
 }
 
-function chosen({ seed, hosts, profile, workload }: RunRequest): Pick<RunOptions, 'hosts' | 'profile' | 'workload'> {
+/** Resolves the number of hosts, the profile and the workload of a request. The seed decides each `auto`. */
+function resolveChoices({
+  seed,
+  hosts,
+  profile,
+  workload,
+}: RunRequest): Pick<RunOptions, 'hosts' | 'profile' | 'workload'> {
   const profiles = Object.keys(PROFILES).filter((name) => name !== 'calm');
   const workloads = Object.keys(WORKLOADS).filter((name) => name !== 'idle');
   const chosen = isFile(profile)
@@ -115,7 +121,7 @@ function isFile(profile: string): boolean {
   return /\.(?:toml|json)$/i.test(profile);
 }
 
-function calmed(profile: Profile, parts: readonly CalmPart[]): Profile {
+function withCalmParts(profile: Profile, parts: readonly CalmPart[]): Profile {
   const { calm } = PROFILES;
   if (calm === undefined || parts.length === 0) return profile;
   return {

@@ -1,4 +1,6 @@
-/** The verbs `run` and `replay`: one run, its result, and optional files with its details. */
+/**
+ * Implements the verbs `run` and `replay`. Both simulate one run, print its result, and can write its details to files.
+ */
 
 import { scriptOf } from '../shrink/script.ts';
 import { type RunResult, simulate } from '../simulator.ts';
@@ -15,7 +17,7 @@ import { resolveRequest } from './run-options.ts';
 
 /** Flags of `run` and `replay`. */
 export interface KeepFlags extends OneRunFlags {
-  /** Files to write. */
+  /** Output files: the clients' requests and answers, the trace, the run as a case file, and an HTML page. */
   readonly history?: string;
   readonly trace?: string;
   readonly write?: string;
@@ -30,16 +32,16 @@ export function runRun(found: GivenCase, flags: KeepFlags, output: ProgramOutput
 /** `replay`: one run with its trace. If a trace file is given, compares the two. */
 export function runReplay(given: GivenCase, flags: KeepFlags, output: ProgramOutput): number {
   const { trace: expected, ...found } = given;
-  let at = 0;
+  let lineCount = 0;
   let differs: { line: number; was: string; is: string } | undefined;
   const onLine = (line: string): void => {
     if (flags.json !== true && expected === undefined) output.out(line);
-    const was = expected?.[at++];
-    if (expected !== undefined && was !== line) differs ??= { line: at + 1, was: was ?? 'nothing', is: line };
+    const was = expected?.[lineCount++];
+    if (expected !== undefined && was !== line) differs ??= { line: lineCount + 1, was: was ?? 'nothing', is: line };
   };
   const code = runCase(found, flags, output, onLine, () => {
     if (expected === undefined) return {};
-    if (at < expected.length) differs ??= { line: at + 2, was: expected[at] ?? '', is: 'nothing' };
+    if (lineCount < expected.length) differs ??= { line: lineCount + 2, was: expected[lineCount] ?? '', is: 'nothing' };
     return { same: differs === undefined, lines: expected.length };
   });
   if (expected === undefined) return code;
@@ -51,12 +53,16 @@ export function runReplay(given: GivenCase, flags: KeepFlags, output: ProgramOut
   return EXIT.failed;
 }
 
+/**
+ * Simulates the run, writes the requested files, prints the result and returns the exit code. `onLine` receives each
+ * line of the trace. The last parameter is called once after the run, and returns extra fields for the JSON output.
+ */
 function runCase(
   found: GivenCase,
   flags: KeepFlags,
   output: ProgramOutput,
   onLine?: (line: string) => void,
-  more: () => Record<string, unknown> = () => ({}),
+  extraFields: () => Record<string, unknown> = () => ({}),
 ): number {
   const { request } = found;
   const options = resolveRequest(request);
@@ -81,15 +87,15 @@ function runCase(
   traceFile?.close();
   if (flags.html !== undefined && recorder !== undefined) {
     const story = result.violation === undefined ? undefined : storyOf(request);
-    writeOutput(flags.html, pageOfRun(found, result, recorder, repeatOf(found, flags), story));
+    writeOutput(flags.html, pageOfRun(found, result, recorder, repeatCommand(found, flags), story));
   }
-  keep(found, result, flags);
+  writeRunFiles(found, result, flags);
   const { planted } = request;
-  const repeat = repeatOf(found, flags);
+  const repeat = repeatCommand(found, flags);
   if (flags.json === true) {
-    output.out(JSON.stringify({ ...resultJson(options, result, realMs, planted), replay: repeat, ...more() }));
+    output.out(JSON.stringify({ ...resultJson(options, result, realMs, planted), replay: repeat, ...extraFields() }));
   } else {
-    more();
+    extraFields();
     const text = describeResult(options, result, realMs, repeat);
     output.out(onLine === undefined ? text : text.replace(/^/gm, '# '));
   }
@@ -102,13 +108,17 @@ function historyText({ objects }: RunResult['history']): string {
     .join('');
 }
 
-/** The command that repeats a run, in the way it was given. */
-function repeatOf({ request, path }: GivenCase, flags: OneRunFlags): string {
+/**
+ * Returns the command that repeats a run. It names the case file if the run came from one, and lists the flags
+ * otherwise.
+ */
+function repeatCommand({ request, path }: GivenCase, flags: OneRunFlags): string {
   if (path !== undefined) return `n3x-sim replay --case ${path}`;
   return `${replayCommand(request)}${flags.faults === undefined ? '' : ` --faults ${flags.faults}`}`;
 }
 
-function keep({ request }: Case, result: RunResult, { history, write }: KeepFlags): void {
+/** Writes the client history (`--history`) and the case file (`--write`), if requested. */
+function writeRunFiles({ request }: Case, result: RunResult, { history, write }: KeepFlags): void {
   if (history !== undefined) writeOutput(history, historyText(result.history));
   if (write === undefined) return;
   const { violation } = result;

@@ -1,4 +1,4 @@
-/** The verb `shrink`. */
+/** Implements the verb `shrink`, which reduces a failing run to a small case that still fails. */
 import { formatFault } from '../faults/fault.ts';
 import { type Shrunk, shrink } from '../shrink/shrinker.ts';
 import { caseJson, formatCase } from './case-file.ts';
@@ -26,7 +26,8 @@ export function runShrink(found: GivenCase, flags: ShrinkFlags, { out, err }: Pr
   const began = performance.now();
   const shrunk = shrink(request, {
     ...limits,
-    onStep: ({ what, before, after, runs }) => err(`${what}: ${amount(before)} to ${amount(after)} (${runs} runs)`),
+    onStep: ({ what, before, after, runs }) =>
+      err(`${what}: ${formatRounded(before)} to ${formatRounded(after)} (${runs} runs)`),
   });
   if (shrunk === undefined) {
     out(flags.json === true ? JSON.stringify({ verdict: 'passed' }) : `seed ${request.seed} passes: nothing to shrink`);
@@ -41,7 +42,7 @@ export function runShrink(found: GivenCase, flags: ShrinkFlags, { out, err }: Pr
   return EXIT.violated;
 }
 
-function amount(value: number): string {
+function formatRounded(value: number): string {
   return String(Math.round(value));
 }
 

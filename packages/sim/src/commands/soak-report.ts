@@ -1,4 +1,4 @@
-/** Formats the progress and the summary of a soak. */
+/** Formats the progress and the summary of a soak, which is a batch of simulated runs with one seed each. */
 import { firstFew } from '@n3x/core/base/first-few';
 /** The result of one seed. */
 export interface SoakResult {
@@ -13,8 +13,8 @@ export interface SoakResult {
   readonly counts: Readonly<Record<string, number>>;
 }
 
-/** Numbers shown for each profile. */
-const FIGURES = ['faults', 'elections', 'entries', 'operations', 'unanswered', 'vmCopiesAtOnce'] as const;
+/** The counters that the summary shows for each profile. */
+const PROFILE_COUNTERS = ['faults', 'elections', 'entries', 'operations', 'unanswered', 'vmCopiesAtOnce'] as const;
 /** Maximum number of violated seeds listed for each rule. */
 const SEEDS_SHOWN = 8;
 /** Maximum length of a violation's message in a line. */
@@ -26,6 +26,7 @@ export type SoakEnd = 'seeds' | 'time' | 'violations';
 /** The totals of a soak. */
 export interface SoakSummary {
   readonly seeds: number;
+  /** Number of requested seeds. `seeds` is the number that ran. */
   readonly wanted: number;
   readonly end: SoakEnd;
   readonly passed: number;
@@ -33,7 +34,7 @@ export interface SoakSummary {
   readonly virtualMs: number;
   /** Seeds that violated a rule, by rule, most frequent first. */
   readonly rules: readonly { readonly rule: string; readonly seeds: readonly number[] }[];
-  readonly profiles: readonly (Readonly<Record<(typeof FIGURES)[number], number>> & {
+  readonly profiles: readonly (Readonly<Record<(typeof PROFILE_COUNTERS)[number], number>> & {
     readonly profile: string;
     readonly runs: number;
     readonly virtualMs: number;
@@ -88,7 +89,7 @@ export function describeProgress(summary: SoakSummary): string {
   const { seeds, wanted, realMs, passed } = summary;
   const left = seeds === 0 ? Number.POSITIVE_INFINITY : (realMs / seeds) * (wanted - seeds);
   const bad = seeds - passed;
-  return `${rate(summary)}${bad > 0 ? `, ${bad} violated` : ''}, ${seeds === wanted ? 'done' : `${duration(left)} to go`}`;
+  return `${describeRate(summary)}${bad > 0 ? `, ${bad} violated` : ''}, ${seeds === wanted ? 'done' : `${duration(left)} to go`}`;
 }
 
 /** One violation as soon as it is found: its rule, the evidence, and the command that repeats it. */
@@ -107,12 +108,12 @@ const ENDS: Readonly<Record<SoakEnd, string>> = {
 /** The summary as text. */
 export function describeSummary(summary: SoakSummary): string {
   const { seeds, passed, end, rules, profiles, violated } = summary;
-  const lines = [`${rate(summary)}${ENDS[end]}: ${passed} passed, ${seeds - passed} violated`];
+  const lines = [`${describeRate(summary)}${ENDS[end]}: ${passed} passed, ${seeds - passed} violated`];
   for (const { rule, seeds } of rules) {
     lines.push(`  ${rule}: seeds ${firstFew(seeds, SEEDS_SHOWN)}`);
   }
   for (const { profile, runs, virtualMs, realMs, ...figures } of profiles) {
-    const counts = FIGURES.map((name) => `${name} ${figures[name]}`).join(', ');
+    const counts = PROFILE_COUNTERS.map((name) => `${name} ${figures[name]}`).join(', ');
     lines.push(
       `  ${profile.padEnd(12)} ${runs} runs, ${counts}, ${Math.round(virtualMs / Math.max(1, realMs))} times real time`,
     );
@@ -127,7 +128,8 @@ export function describeSummary(summary: SoakSummary): string {
   return lines.join('\n');
 }
 
-function rate({ seeds, wanted, realMs, virtualMs }: SoakSummary): string {
+/** Formats the number of finished seeds and the speed of the simulation. */
+function describeRate({ seeds, wanted, realMs, virtualMs }: SoakSummary): string {
   const seconds = Math.max(1, realMs) / 1_000;
   return (
     `${seeds} of ${wanted} seeds in ${duration(realMs)}, ${(seeds / seconds).toFixed(1)} seeds per s, ` +

@@ -1,10 +1,13 @@
-/** A thread of a soak. Runs the seeds that it receives and sends back their results. */
+/**
+ * The worker thread of a soak (a batch of simulated runs). It runs each seed that it receives and sends back the
+ * result.
+ */
 import { parentPort, workerData } from 'node:worker_threads';
 import { plant } from '../mutations/rewrite.ts';
 import type { PlantedData } from './planted.ts';
 import type { RunRequest } from './run-options.ts';
 
-// A bug in the core's source must be planted before the core is loaded.
+// A planted bug is a deliberate rewrite of the core's source. It must be installed before the core is loaded.
 const { planted }: Partial<PlantedData> = workerData ?? {};
 if (planted !== undefined) plant(planted.rewrites);
 const [{ simulate }, { resultJson }, { resolveRequest }] = await Promise.all([

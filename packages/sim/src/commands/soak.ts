@@ -1,4 +1,4 @@
-/** Runs many seeds on several threads. */
+/** Implements the verb `soak`, which runs many seeds on several threads. */
 import { Worker } from 'node:worker_threads';
 import { type RunFlags, requestOf } from './flags.ts';
 import { plantedBug, plantedData } from './planted.ts';
@@ -32,13 +32,13 @@ export async function soak(options: SoakOptions): Promise<SoakEnd> {
   const end = performance.now() + options.limitMs;
   let next = first;
   let violations = 0;
-  const goesOn = (): boolean => next <= last && performance.now() < end && violations < options.maxViolations;
+  const shouldContinue = (): boolean => next <= last && performance.now() < end && violations < options.maxViolations;
   const { planted } = options.request;
   const workerData = planted === undefined ? {} : plantedData(plantedBug(planted));
   const thread = async (): Promise<void> => {
     const worker = new Worker(new URL('./soak-worker.ts', import.meta.url), { workerData });
     try {
-      while (goesOn()) {
+      while (shouldContinue()) {
         const result = await runOn(worker, { ...options.request, seed: next++ });
         if (result.verdict === 'violated') violations++;
         options.onResult(result);
@@ -85,7 +85,7 @@ export interface SoakFlags extends RunFlags {
   readonly violations: string;
 }
 
-/** `soak`: runs many seeds. Prints progress and violations on the way, and a summary at the end. */
+/** `soak`: runs many seeds. Prints progress and violations while it runs, and a summary at the end. */
 export async function runSoak(flags: SoakFlags, { out, err }: ProgramOutput): Promise<number> {
   const seeds = parseSeeds(flags.seeds);
   const request = requestOf(flags);
@@ -97,13 +97,13 @@ export async function runSoak(flags: SoakFlags, { out, err }: ProgramOutput): Pr
   const wanted = seeds[1] - seeds[0] + 1;
   const results: SoakResult[] = [];
   const began = performance.now();
-  let toldAt = began;
+  let lastProgressAt = began;
   const onResult = (result: SoakResult): void => {
     results.push(result);
     if (result.violation !== undefined) err(describeViolation(result));
     const now = performance.now();
-    if (now - toldAt < PROGRESS_MS) return;
-    toldAt = now;
+    if (now - lastProgressAt < PROGRESS_MS) return;
+    lastProgressAt = now;
     err(describeProgress(summarise(results, wanted, now - began, 'seeds')));
   };
   const end = await soak({ seeds, jobs, limitMs, maxViolations, request, onResult });

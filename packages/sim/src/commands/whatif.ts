@@ -1,4 +1,4 @@
-/** `n3x-sim whatif`: answers a question of n3xctl about a real cluster. */
+/** Implements `n3x-sim whatif`. It answers a what-if question from n3xctl by simulating a backup of a real cluster. */
 import { BackupReader } from '@n3x/core/api/backup-file';
 import { FIRST_RUN_PATIENCE, type WhatifReply, type WhatifRequest, whatifRequestSchema } from '@n3x/core/api/whatif';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -19,7 +19,10 @@ function requestOf(line: Buffer): WhatifRequest {
   }
 }
 
-/** The reply to a request that is followed by a backup. Throws `N3xError` for any other input. */
+/**
+ * Computes the reply. `input` is one line of JSON with the request, followed by a cluster backup. Throws `N3xError` for
+ * any other input.
+ */
 export function replyTo(input: Buffer): WhatifReply {
   const end = input.indexOf('\n') + 1;
   const { question, leader, runs, timeMs, shapes } = requestOf(input.subarray(0, end));

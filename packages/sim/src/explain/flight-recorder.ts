@@ -1,6 +1,7 @@
 /**
- * Records the parts of a run that its story needs: rare events from the whole run, and everything else from a time
- * window. A run is repeated for its story, so the window is known in advance.
+ * Records the events that are needed for a run's story, which is the readable explanation of a violation. Faults, notes
+ * and leaders are kept for the whole run, and all other events only within a time window. The run is repeated to
+ * produce the story, so the window is known in advance.
  */
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
 import type { TraceEvent } from '../trace/event.ts';
@@ -14,7 +15,7 @@ export interface StoryEvent {
   readonly sentMs?: number;
 }
 
-/** Known facts about a host. */
+/** The state of a host at the end of the window. */
 export interface HostAtEnd {
   readonly isUp: boolean;
   readonly role: string;
@@ -35,7 +36,10 @@ const KEPT_MAX = 20_000;
 /** Maximum number of kept events in the window. The last ones stay. */
 const WINDOW_MAX = 100_000;
 
-/** The kind of a message. Undefined for messages without news. */
+/**
+ * Returns the category under which a story shows a message. Returns undefined for a `members` message, which stories
+ * omit.
+ */
 export function kindOf(message: PeerMessage | undefined): StoryKind | undefined {
   if (message === undefined) return undefined;
   if (message.type !== 'raft') return message.type === 'members' ? undefined : 'snapshots';
@@ -112,33 +116,34 @@ export class FlightRecorder {
       this.#message(atMs, event);
       return;
     }
-    if (event.type === 'fault' || event.type === 'note') this.#keep({ atMs, event });
-    if (atMs >= this.#fromMs) this.#show({ atMs, event });
+    if (event.type === 'fault' || event.type === 'note') this.#addFault({ atMs, event });
+    if (atMs >= this.#fromMs) this.#addToWindow({ atMs, event });
   }
 
   #message(atMs: number, event: Extract<TraceEvent, { type: 'message' }>): void {
     const { type, message } = event.event;
     if (message === undefined) return;
     if (type === 'sent') {
-      // Drops messages from before the window that never arrive, together with all others.
+      // Bounds the map by emptying it. This also removes old messages that will never arrive.
       if (this.#sent.size > WINDOW_MAX) this.#sent.clear();
       this.#sent.set(message, atMs);
       return;
     }
     if (atMs < this.#fromMs || type === 'doubled') return;
     const sentMs = this.#sent.get(message);
-    this.#show(sentMs === undefined ? { atMs, event } : { atMs, event, sentMs });
+    this.#addToWindow(sentMs === undefined ? { atMs, event } : { atMs, event, sentMs });
   }
 
-  #show(event: StoryEvent): void {
+  #addToWindow(event: StoryEvent): void {
     this.#window.push(event);
     if (this.#window.length > 2 * WINDOW_MAX) this.#window.splice(0, WINDOW_MAX);
   }
 
-  #keep(event: StoryEvent): void {
+  #addFault(event: StoryEvent): void {
     if (this.#faults.length < KEPT_MAX) this.#faults.push(event);
   }
 
+  /** Updates the host states and the leadership periods from an event. */
   #track(atMs: number, event: TraceEvent): void {
     const before = 'host' in event ? this.#hosts.get(event.host) : undefined;
     switch (event.type) {

@@ -14,15 +14,15 @@ const TEXT_MAX = 100;
 /** The name of the host with a Raft id. */
 type NameOf = (id: number) => string;
 
-/** A line of the chart, and a key that is equal for repeated lines. */
+/** A line of the chart. `lanes` is the drawing across the hosts' columns. */
 interface Row {
   readonly atMs: number;
   readonly lanes: string;
   readonly text: string;
 }
 
-/** A line with a mark in every column. */
-function marks(count: number, mark: (at: number) => string): string {
+/** Draws a line with one symbol in every column. */
+function drawColumns(count: number, mark: (at: number) => string): string {
   return Array.from({ length: count }, (_, at) => mark(at).padEnd(at === count - 1 ? 1 : COLUMN)).join('');
 }
 
@@ -30,7 +30,7 @@ function marks(count: number, mark: (at: number) => string): string {
  * A line with an arrow from one column to another. Its head, or the cross of a lost message, stands next to the column.
  */
 function arrow(count: number, from: number, to: number, arrives: boolean): string {
-  const line = [...marks(count, () => '│')];
+  const line = [...drawColumns(count, () => '│')];
   const left = Math.min(from, to) * COLUMN;
   const right = Math.max(from, to) * COLUMN;
   for (let at = left + 1; at < right; at++) line[at] = at % COLUMN === 0 ? '┼' : '─';
@@ -39,14 +39,18 @@ function arrow(count: number, from: number, to: number, arrives: boolean): strin
   return line.join('');
 }
 
+/**
+ * Converts an event to a line of the chart. Returns undefined for a message whose sender or receiver has no column, or
+ * whose content is unknown.
+ */
 function row(hosts: readonly string[], nameOf: NameOf, { atMs, event, sentMs }: StoryEvent): Row | undefined {
   if (event.type === 'fault' || event.type === 'note') {
-    return { atMs, lanes: marks(hosts.length, () => '┆'), text: `${event.type}: ${event.text}` };
+    return { atMs, lanes: drawColumns(hosts.length, () => '┆'), text: `${event.type}: ${event.text}` };
   }
   if (event.type !== 'message') {
     const { host, text } = describeEvent(event);
     const mark = event.type === 'start' ? '▲' : event.type === 'stop' ? '▼' : event.type === 'role' ? '◆' : '●';
-    const lanes = marks(hosts.length, (at) => (hosts[at] === host ? mark : '│'));
+    const lanes = drawColumns(hosts.length, (at) => (hosts[at] === host ? mark : '│'));
     return { atMs, lanes, text: `${host} ${event.type} ${text}`.trim() };
   }
   const { from, to, type, message } = event.event;
@@ -63,12 +67,12 @@ function row(hosts: readonly string[], nameOf: NameOf, { atMs, event, sentMs }: 
 /** The chart of `events`, with columns for the first nine `hosts`. Repeated lines appear once. */
 export function messageChart(hosts: readonly string[], nameOf: NameOf, events: readonly StoryEvent[]): string[] {
   const columns = hosts.slice(0, HOSTS_MAX);
-  const head = marks(columns.length, (at) => columns[at] ?? '');
+  const head = drawColumns(columns.length, (at) => columns[at] ?? '');
   const width = Math.max(head.length, (columns.length - 1) * COLUMN + 1);
   const lines = [`${'s'.padStart(11)}  ${head}`];
   let last: Row | undefined;
   let times = 1;
-  const end = (): void => {
+  const flushRepeats = (): void => {
     if (times > 1) lines[lines.length - 1] += ` (${times} times)`;
     times = 1;
   };
@@ -79,11 +83,11 @@ export function messageChart(hosts: readonly string[], nameOf: NameOf, events: r
       times++;
       continue;
     }
-    end();
+    flushRepeats();
     const text = next.text.length > TEXT_MAX ? `${next.text.slice(0, TEXT_MAX)}...` : next.text;
     lines.push(`${(next.atMs / 1_000).toFixed(4).padStart(11)}  ${next.lanes.padEnd(width)}  ${text}`);
     last = next;
   }
-  end();
+  flushRepeats();
   return lines;
 }

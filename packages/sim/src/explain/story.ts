@@ -1,4 +1,7 @@
-/** The story of a failure: the violated rule, the events before it, and the messages between the hosts. */
+/**
+ * Builds the story of a failed run: a readable account of the violated rule, the events before the violation, and the
+ * messages between the hosts.
+ */
 import type { KnownViolation } from '../commands/case-file.ts';
 import type { TraceEvent } from '../trace/event.ts';
 import { describeEvent, describeMessage } from '../trace/format.ts';
@@ -7,7 +10,7 @@ import { type Meaning, RULES, type StoryKind } from '../world/rule.ts';
 import { FlightRecorder, kindOf, type StoryEvent } from './flight-recorder.ts';
 import { messageChart } from './message-chart.ts';
 
-const OTHER: Meaning = {
+const GENERIC_MEANING: Meaning = {
   promise: 'This is a rule of the simulator.',
   broken: 'The rule is violated. Look at the last events before the violation.',
   shows: ['votes', 'entries', 'snapshots', 'writes', 'applies', 'clients'],
@@ -15,19 +18,19 @@ const OTHER: Meaning = {
 
 /** The explanation of a rule, or a generic one. */
 function meaningOf(rule: string): Meaning {
-  return RULES.get(rule) ?? OTHER;
+  return RULES.get(rule) ?? GENERIC_MEANING;
 }
 
 /** Maximum number of rows in the chart, and of events per host. */
 const CHART_ROWS = 60;
 const HOST_EVENTS = 10;
 /** Maximum number of leaders and faults in the story. */
-const LEADERS_TOLD = 8;
-const FAULTS_TOLD = 15;
+const LEADERS_SHOWN = 8;
+const FAULTS_SHOWN = 15;
 /** Recorded virtual time before the moment of the story, in ms. */
 const WINDOW_MS = 8_000;
 /** Virtual time in ms for which a fault still has effects after its end. */
-const FELT_MS = 5_000;
+const AFTEREFFECT_MS = 5_000;
 
 export interface HostStory {
   readonly name: string;
@@ -50,7 +53,7 @@ export interface Story extends KnownViolation {
   readonly chart: readonly string[];
 }
 
-/** Facts in a violation's message that locate its story. */
+/** The moment, hosts, terms and object that a story concentrates on. */
 interface Focus {
   readonly atMs: number;
   readonly hosts: readonly string[];
@@ -58,15 +61,18 @@ interface Focus {
   readonly object: string | undefined;
 }
 
-/** Extracts them from the message. For an answer that no order explains, the moment is the time of that answer. */
+/**
+ * Parses the focus from a violation's message. If a client's answer is not linearizable, the moment is the time of that
+ * answer.
+ */
 function focusOf({ message, atMs }: KnownViolation): Focus {
   const answered = /\[\d+\.\.(\d+) ms\]/.exec(message)?.[1];
-  const [told = ''] = message.split('; around it: ');
+  const [mainText = ''] = message.split('; around it: ');
   return {
     atMs: answered === undefined ? atMs : Math.min(atMs, Number(answered) + 1),
-    hosts: [...new Set(told.match(/\bn\d+\b/g) ?? [])],
-    terms: [...told.matchAll(/\bterm (\d+)/g)].map(([, term]) => Number(term)),
-    object: /^((?:vm|token|lock|project)\/[^:\s]+)/.exec(told)?.[1],
+    hosts: [...new Set(mainText.match(/\bn\d+\b/g) ?? [])],
+    terms: [...mainText.matchAll(/\bterm (\d+)/g)].map(([, term]) => Number(term)),
+    object: /^((?:vm|token|lock|project)\/[^:\s]+)/.exec(mainText)?.[1],
   };
 }
 
@@ -101,7 +107,7 @@ export class StoryTeller {
       leaders: this.#leaders(),
       faults: this.#faults(),
       hosts: names.map((name) => this.#host(name)),
-      chart: messageChart(names, (id) => this.#recorder.nameOf(id), this.#shown(shows)),
+      chart: messageChart(names, (id) => this.#recorder.nameOf(id), this.#chartEvents(shows)),
     };
   }
 
@@ -125,24 +131,27 @@ export class StoryTeller {
   }
 
   #leaders(): string[] {
-    return this.#recorder.leaderships.slice(-LEADERS_TOLD).map(({ host, term, fromMs, untilMs }) => {
+    return this.#recorder.leaderships.slice(-LEADERS_SHOWN).map(({ host, term, fromMs, untilMs }) => {
       const until = untilMs === undefined ? 'and still does' : `until ${seconds(untilMs)}`;
       return `${host} leads in term ${term} from ${seconds(fromMs)} ${until}`;
     });
   }
 
-  /** The faults that may matter: all with lasting effects, and the last ones of the hosts in the message. */
+  /**
+   * Lists the faults that may matter: those that are active or ended recently. Hosts that the violation names get a
+   * longer look-back. If no fault qualifies, lists the last faults.
+   */
   #faults(): string[] {
     const { atMs, hosts } = this.#focus;
     const faults = this.#recorder.faults.filter(({ event }) => event.type === 'fault' || !isVerdict(event));
-    const isFelt = ({ atMs: beganMs, event }: StoryEvent): boolean => {
+    const isRelevant = ({ atMs: beganMs, event }: StoryEvent): boolean => {
       const text = 'text' in event ? event.text : '';
       const named = hosts.some((host) => new RegExp(`\\b${host}\\b`).test(text));
-      return beganMs + lastsMs(text) + FELT_MS * (named ? 4 : 1) >= atMs;
+      return beganMs + lastsMs(text) + AFTEREFFECT_MS * (named ? 4 : 1) >= atMs;
     };
-    const felt = faults.filter(isFelt);
-    const told = (felt.length > 0 ? felt : faults).slice(-FAULTS_TOLD);
-    return told.map(({ atMs: beganMs, event }) => {
+    const relevant = faults.filter(isRelevant);
+    const listed = (relevant.length > 0 ? relevant : faults).slice(-FAULTS_SHOWN);
+    return listed.map(({ atMs: beganMs, event }) => {
       const text = 'text' in event ? event.text : '';
       const lasts = lastsMs(text) > 0 && beganMs + lastsMs(text) > atMs;
       return `${seconds(beganMs)}  ${text}${lasts ? ' (lasts)' : ''}`;
@@ -159,14 +168,17 @@ export class StoryTeller {
     const { window } = this.#recorder;
     for (let place = window.length - 1; place >= 0 && mine.length < HOST_EVENTS; place--) {
       const event = window[place];
-      const told = event === undefined ? undefined : this.#toldOf(name, event);
+      const told = event === undefined ? undefined : this.#describeFor(name, event);
       if (told !== undefined && told !== mine.at(-1)) mine.push(told);
     }
     return { name, state, events: mine.reverse() };
   }
 
-  /** Text of an event for a host. Undefined for heartbeats and events of other hosts. */
-  #toldOf(name: string, { atMs, event }: StoryEvent): string | undefined {
+  /**
+   * Describes an event from the view of host `name`. Returns undefined for idle messages, such as heartbeats, and for
+   * events of other hosts.
+   */
+  #describeFor(name: string, { atMs, event }: StoryEvent): string | undefined {
     if (event.type !== 'message') {
       const { host, text } = describeEvent(event);
       return host === name ? `${seconds(atMs)}  ${event.type} ${text}` : undefined;
@@ -184,7 +196,7 @@ export class StoryTeller {
   }
 
   /** The last events that are relevant to the rule, for the chart. */
-  #shown(shows: readonly StoryKind[]): StoryEvent[] {
+  #chartEvents(shows: readonly StoryKind[]): StoryEvent[] {
     const { terms, hosts, object } = this.#focus;
     const first = Math.min(...terms, Number.POSITIVE_INFINITY);
     const isShown = ({ event }: StoryEvent): boolean => {
@@ -198,12 +210,15 @@ export class StoryTeller {
           return !isVerdict(event);
         case 'write':
           // Written votes and terms are relevant to elections, and written entries to everything.
-          return shows.includes('writes') && ((shows.includes('entries') && event.last > 0) || isNews(event));
+          return shows.includes('writes') && ((shows.includes('entries') && event.last > 0) || isNewWrite(event));
         case 'apply':
           return shows.includes('applies') && (hosts.length === 0 || hosts.includes(event.host));
         case 'invoke':
         case 'return':
-          return shows.includes('clients') && (object === undefined || event.text.includes(object) || isReturn(event));
+          return (
+            shows.includes('clients') &&
+            (object === undefined || event.text.includes(object) || answersShownRequest(event))
+          );
         case 'message': {
           const { message } = event.event;
           const kind = kindOf(message);
@@ -214,14 +229,15 @@ export class StoryTeller {
       }
     };
     const promises = new WrittenPromises();
-    const isNews = (event: Extract<TraceEvent, { type: 'write' }>): boolean =>
+    const isNewWrite = (event: Extract<TraceEvent, { type: 'write' }>): boolean =>
       promises.news(event).term > 0 || event.snapshot > 0;
     const asked = new Set<string>();
-    const isReturn = ({ text }: { readonly text: string }): boolean => asked.has(text.split(' ', 1)[0] ?? '');
+    const answersShownRequest = ({ text }: { readonly text: string }): boolean =>
+      asked.has(text.split(' ', 1)[0] ?? '');
     return this.#recorder.window
-      .filter((told) => {
-        const shown = isShown(told);
-        if (shown && told.event.type === 'invoke') asked.add(told.event.text.split(' ', 1)[0] ?? '');
+      .filter((recorded) => {
+        const shown = isShown(recorded);
+        if (shown && recorded.event.type === 'invoke') asked.add(recorded.event.text.split(' ', 1)[0] ?? '');
         return shown;
       })
       .slice(-CHART_ROWS);
@@ -233,7 +249,7 @@ function isVerdict(event: TraceEvent): boolean {
   return event.type === 'note' && [...RULES.keys()].some((rule) => event.text.startsWith(`${rule}: `));
 }
 
-/** Whether a message carries no news. */
+/** Whether a message is background traffic: a heartbeat or its response, an empty append, or a `members` message. */
 function isIdle(peer: NonNullable<Parameters<typeof kindOf>[0]>): boolean {
   if (peer.type !== 'raft') return peer.type === 'members';
   const { message } = peer;

@@ -1,14 +1,13 @@
 /**
- * Plain data of Raft as text. Equal data gives equal text. Nodes can be renamed, which reveals states that are mirror
- * images: one has the other's text under a permutation of the nodes.
+ * Serialises Raft's plain data to a canonical string: equal data gives equal strings. Nodes can be renamed while
+ * serialising, which reveals mirror images: states that differ only by a permutation of the node ids.
  */
 import type { NodeId } from '@n3x/core/raft/types';
 
 /** Renames every node. Zero and the storage's addresses keep their names. */
 export type Renaming = (id: NodeId) => NodeId;
 
-/** No renaming. */
-export const AS_IT_IS: Renaming = (id) => id;
+export const NO_RENAMING: Renaming = (id) => id;
 
 /** Fields that hold a node. */
 const NODES = new Set(['id', 'from', 'to', 'vote', 'leader', 'leadTransferee', 'node']);

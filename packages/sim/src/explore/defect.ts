@@ -1,6 +1,6 @@
 /**
- * Planted bugs for explorations. They change the interface between a node and its world. If the explorer finds them,
- * its other results are credible.
+ * Defines a defect: a deliberate bug for testing the explorer, which searches all states of a small Raft group. A
+ * defect alters the messages or the disk of a node. If the explorer finds these bugs, its other results are credible.
  */
 import type { MemoryStorage } from '@n3x/core/raft/memory-storage';
 import type { RawNode } from '@n3x/core/raft/raw-node';

@@ -1,11 +1,12 @@
-/** The planted bugs of explorations. */
+/** Lists the defects: deliberate Raft bugs that the state explorer must find. */
 import { jointIds, jointVote } from '@n3x/core/raft/quorum/joint';
 import type { RawNode } from '@n3x/core/raft/raw-node';
 import type { LogIndex, NodeId } from '@n3x/core/raft/types';
 import type { Defect } from './defect.ts';
 
 /**
- * The highest index that a majority of the voters has acknowledged to this leader, `from` up to and including `index`.
+ * Returns the highest index that a majority of the voters has acknowledged to this leader, assuming that node `from`
+ * has acknowledged `index`.
  */
 function acknowledged(raw: RawNode, from: NodeId, index: LogIndex): LogIndex {
   const { progress, confState } = raw.status();
@@ -13,7 +14,7 @@ function acknowledged(raw: RawNode, from: NodeId, index: LogIndex): LogIndex {
   return matches.sort((a, b) => b - a)[Math.floor(matches.length / 2)] ?? 0;
 }
 
-/** Each of them is a mistake that a Raft implementation has had, or could have in one line. */
+/** Each defect is a mistake that a Raft implementation has had, or that one wrong line could cause. */
 export const DEFECTS: readonly Defect[] = [
   {
     name: 'vote-twice',
@@ -55,8 +56,8 @@ export const DEFECTS: readonly Defect[] = [
       const term = raw.termAt(index) ?? 0;
       if (index === 0 || term === 0) return [message];
       // The only message that can tell a node about committed entries without a leader.
-      const told = { from: message.from, to: raw.id, term: raw.term, reject: true, committed: { index, term } };
-      return [message, { type: 'MsgVoteResp', ...told }];
+      const commitNotice = { from: message.from, to: raw.id, term: raw.term, reject: true, committed: { index, term } };
+      return [message, { type: 'MsgVoteResp', ...commitNotice }];
     },
   },
   {

@@ -3,7 +3,7 @@ import { SeededRandom } from '@n3x/core/base/random';
 import fc from 'fast-check';
 import t from 'tap';
 import { runRaftScript } from '../script/raft-script.ts';
-import { AS_IT_IS, canonical, renamings } from './canonical.ts';
+import { canonical, NO_RENAMING, renamings } from './canonical.ts';
 import { explore } from './explore.ts';
 import { ExploredNode } from './explored-node.ts';
 import type { NodeInput, Step } from './node-input.ts';
@@ -101,7 +101,7 @@ t.test('nodes with the same image answer every input alike', (t) => {
       const next = inputs[length];
       const node = new ExploredNode(2, each);
       for (const input of one) node.take(input);
-      const image = canonical(node.image(), AS_IT_IS);
+      const image = canonical(node.image(), NO_RENAMING);
       const other = known.get(image);
       if (other === undefined) known.set(image, one);
       if (other === undefined || next === undefined || JSON.stringify(other) === JSON.stringify(one)) continue;
@@ -109,8 +109,8 @@ t.test('nodes with the same image answer every input alike', (t) => {
       for (const input of other) twin.take(input);
       const a = node.take(next);
       const b = twin.take(next);
-      if (canonical(a, AS_IT_IS) !== canonical(b, AS_IT_IS)) t.fail('the answers differ');
-      if (canonical(node.image(), AS_IT_IS) !== canonical(twin.image(), AS_IT_IS)) t.fail('the states differ');
+      if (canonical(a, NO_RENAMING) !== canonical(b, NO_RENAMING)) t.fail('the answers differ');
+      if (canonical(node.image(), NO_RENAMING) !== canonical(twin.image(), NO_RENAMING)) t.fail('the states differ');
       compared++;
     }
   }

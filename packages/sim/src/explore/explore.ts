@@ -1,4 +1,7 @@
-/** Searches all states within the bounds, nearest first, so that a violation comes with a shortest path. */
+/**
+ * Searches all states of a small Raft group within a scenario's bounds. The search is breadth-first, so a violation
+ * comes with a shortest path.
+ */
 import { Violation } from '../world/observer.ts';
 import type { Defect } from './defect.ts';
 import { Numbers } from './interning.ts';
@@ -44,13 +47,13 @@ export interface Exploration {
   readonly violation?: {
     readonly rule: string;
     readonly message: string;
-    /** The opening, followed by a shortest path. The last step violates the rule. */
+    /** The scenario's fixed first steps, followed by a shortest path. The last step violates the rule. */
     readonly steps: readonly Step[];
   };
 }
 
 /** Number of states between two calls of `stop`. */
-const ASK_EVERY = 1_024;
+const STOP_CHECK_INTERVAL = 1_024;
 
 /** Explores a scenario. */
 export function explore(options: ExploreOptions): Exploration {
@@ -95,13 +98,20 @@ class Search {
       const found = this.#expand(next.number, next.row);
       if (found !== undefined) return this.#result(false, found);
       if (this.#visited.size >= this.#options.maxStates) return this.#result(false);
-      if (next.number % ASK_EVERY === 0 && stop?.({ states: this.#visited.size, depth: this.#depth }) === true) {
+      if (
+        next.number % STOP_CHECK_INTERVAL === 0 &&
+        stop?.({ states: this.#visited.size, depth: this.#depth }) === true
+      ) {
         return this.#result(false);
       }
     }
     return this.#result(true);
   }
 
+  /**
+   * Tries every step from a state, and queues the states that are new. Returns the first violation with its path, if
+   * there is one.
+   */
   #expand(number: number, row: Row): { error: Violation; path: Step[] } | undefined {
     for (const { choice, next } of this.#space.steps(row)) {
       this.#steps++;

@@ -1,7 +1,7 @@
 /**
- * One node of an exploration: a real RawNode with a disk. Its driver immediately does everything that the node's
- * contract allows, like the production loop. Its inputs determine everything, so repeating them recreates it. Its
- * promises to other nodes are checked against its disk as they leave.
+ * Runs one node of an exploration: a real RawNode with a disk. Like the production loop, the driver immediately does
+ * everything that RawNode's contract allows. The node is deterministic, so replaying its inputs recreates it. Each
+ * outgoing message is checked against the disk, because it may only promise what is durable.
  */
 import { describeError } from '@n3x/core/base/errors';
 import { describeMessage } from '@n3x/core/raft/describe';
@@ -46,7 +46,10 @@ interface Write {
   readonly votes: MsgVote[];
 }
 
-/** Always the shortest election timeout. A longer one is equivalent to a node that has to wait. */
+/**
+ * A fake random source that always gives the shortest election timeout. A longer timeout is equivalent to a node that
+ * has to wait.
+ */
 const SHORTEST = { below: () => 0, fork: () => SHORTEST };
 const ENCODER = new TextEncoder();
 
@@ -65,7 +68,7 @@ export class ExploredNode {
   #states: SnapshotMeta[];
   #raw: RawNode;
   #writes: Write[] = [];
-  /** Term and vote, as passed to the disk. */
+  /** The term and vote that the node read from the disk at its last start. */
   #handed: HardState;
   #sent: Message[] = [];
   #reads: ReadState[] = [];
@@ -97,7 +100,7 @@ export class ExploredNode {
     return this.#writes.length;
   }
 
-  /** Everything that determines its next action, as plain data. */
+  /** Returns everything that determines the node's next action, as plain data. */
   image(): unknown {
     const { firstIndex, lastIndex } = { firstIndex: this.#disk.firstIndex(), lastIndex: this.#disk.lastIndex() };
     return {
@@ -115,7 +118,7 @@ export class ExploredNode {
     };
   }
 
-  /** All entries that it knows, durable or not. */
+  /** Returns all entries that the node knows, durable or not. */
   log(): { readonly beforeIndex: number; readonly beforeTerm: number; readonly entries: readonly Entry[] } {
     const { unstable } = this.#raw.image().log;
     const from = this.#disk.firstIndex();
@@ -187,6 +190,7 @@ export class ExploredNode {
     }
   }
 
+  /** Creates the RawNode from the disk, at the first start or after a crash. */
   #start(): RawNode {
     const base = this.#states[0];
     if (base !== undefined) this.#disk.setConfState(base.confState);
@@ -239,7 +243,7 @@ export class ExploredNode {
       const ready = this.#raw.ready();
       this.#reads.push(...ready.readStates);
       for (const message of ready.messages) this.#dispatch(message);
-      // After the writes of the same Ready, because these messages wait for them.
+      // Vote requests come second, because they must wait for the writes of the same Ready.
       for (const message of ready.messages) if (message.type === 'MsgVote') this.#askForVote(message);
     }
   }
@@ -265,7 +269,10 @@ export class ExploredNode {
     this.#completeIdle();
   }
 
-  /** Completes the writes at the front that promise nothing. They are not synced, so nothing waits for the disk. */
+  /**
+   * Completes the leading writes that change no entry, snapshot, term or vote. Such writes are not synced, so nothing
+   * waits for the disk.
+   */
   #completeIdle(): void {
     for (let write = this.#writes[0]; write !== undefined; write = this.#writes[0]) {
       const { entries, snapshot, hardState } = write.append;
@@ -325,8 +332,8 @@ export class ExploredNode {
   }
 
   /**
-   * A message may only contain facts about the sender that are on its disk, because it may crash at any moment (thesis
-   * section 3.8).
+   * Throws a violation if a message claims something that is not on the sender's disk, because the sender may crash at
+   * any moment (Raft thesis, section 3.8).
    */
   #checkPromise(message: Message): void {
     const { term, vote } = this.#disk.initialState().hardState;

@@ -1,6 +1,9 @@
-/** Assigns small numbers to texts, and to their mirror images under renamings of the nodes. */
+/**
+ * Interns strings and plain data as small numbers. It also numbers mirror images: the same data with the node ids
+ * permuted.
+ */
 import { assert } from '@n3x/core/base/assert';
-import { AS_IT_IS, canonical, type Renaming } from './canonical.ts';
+import { canonical, NO_RENAMING, type Renaming } from './canonical.ts';
 
 /** Assigns a number to every text, starting at 0. */
 export class Numbers {
@@ -44,7 +47,7 @@ export class Interned<Value> {
 
   /** The number of `value`. Of several values with the same text, the first is kept. */
   add(value: Value): number {
-    const { id } = this.#numbers.of(canonical(this.#plain(value), AS_IT_IS));
+    const { id } = this.#numbers.of(canonical(this.#plain(value), NO_RENAMING));
     if (!this.#values.has(id)) this.#values.set(id, value);
     return id;
   }

@@ -1,6 +1,8 @@
 /**
- * The history that a path must stay consistent with, in addition to the nodes' states: leaders, committed entries, and
- * reads in progress. It belongs to the state, since two paths to the same nodes may have different histories.
+ * Checks each step of an exploration against Raft's safety rules, using a ledger.
+ *
+ * The ledger is the history that a path must stay consistent with: leaders, committed entries, and reads in progress.
+ * It is part of the explored state, since two paths to the same node states may have different histories.
  */
 import type { LogIndex, NodeId, Term } from '@n3x/core/raft/types';
 import { COMMITTED_AGREE, LEADER_COMPLETENESS } from '../checkers/committed-log.ts';
@@ -15,7 +17,7 @@ export interface Ledger {
   readonly leaders: readonly { readonly id: NodeId; readonly term: Term }[];
   /** Starts at the first index after the common first state. */
   readonly committed: readonly {
-    /** Number of the entry. */
+    /** The interned number of the entry's content. */
     readonly entry: number;
     /** The lowest term in which a node considered it committed. */
     readonly inTerm: Term;
@@ -54,12 +56,12 @@ export class Rules {
   /** The ledger after a move. Throws a {@link Violation} when the move violates a rule. */
   after(ledger: Ledger, move: Move): Ledger {
     const { before, after, transition } = move;
-    appendsOnly(before, after);
-    if (!sameLog(before, after)) for (const other of move.nodes) this.#match(after, other);
-    const committed = this.#committed(ledger, move);
-    const leaders = this.#led({ ...ledger, committed }, move);
-    const reads = transition.reads.length === 0 ? ledger.reads : answered(ledger, transition, after.id);
-    if (committed.length > 0) this.#kept(committed, move.nodes);
+    checkAppendOnly(before, after);
+    if (!sameLog(before, after)) for (const other of move.nodes) this.#checkLogMatching(after, other);
+    const committed = this.#recordCommits(ledger, move);
+    const leaders = this.#recordLeader({ ...ledger, committed }, move);
+    const reads = transition.reads.length === 0 ? ledger.reads : settleReads(ledger, transition, after.id);
+    if (committed.length > 0) this.#checkDurability(committed, move.nodes);
     const same = committed === ledger.committed && leaders === ledger.leaders && reads === ledger.reads;
     return same ? ledger : { leaders, committed, reads };
   }
@@ -70,10 +72,14 @@ export class Rules {
     return { ...ledger, reads: [...ledger.reads, { context, least }] };
   }
 
-  #led({ leaders, committed }: Ledger, { before, after }: Move): Ledger['leaders'] {
+  /**
+   * Returns the list of leaders, extended if the move elected one. Throws if the term already has a different leader,
+   * or if the new leader lacks a committed entry.
+   */
+  #recordLeader({ leaders, committed }: Ledger, { before, after }: Move): Ledger['leaders'] {
     if (after.role !== 'leader') return leaders;
     if (before.role === 'leader' && before.term === after.term) return leaders;
-    this.#complete(after, committed);
+    this.#checkCompleteness(after, committed);
     const other = leaders.find(({ term }) => term === after.term);
     if (other === undefined) {
       return [...leaders, { id: after.id, term: after.term }].sort((a, b) => a.term - b.term);
@@ -84,8 +90,8 @@ export class Rules {
     return leaders;
   }
 
-  /** A leader has all entries committed in earlier terms. */
-  #complete(leader: NodeView, committed: Ledger['committed']): void {
+  /** Checks that a leader has all entries committed in earlier terms. */
+  #checkCompleteness(leader: NodeView, committed: Ledger['committed']): void {
     committed.forEach(({ entry, inTerm }, at) => {
       const index = this.#base + 1 + at;
       if (inTerm >= leader.term || index <= leader.beforeIndex) return;
@@ -97,7 +103,8 @@ export class Rules {
     });
   }
 
-  #committed({ committed }: Ledger, { before, after, nodes }: Move): Ledger['committed'] {
+  /** Returns the committed entries, extended by those that the move committed. Throws if nodes disagree about them. */
+  #recordCommits({ committed }: Ledger, { before, after, nodes }: Move): Ledger['committed'] {
     if (after.committed <= before.committed) return committed;
     const list = committed.slice();
     let changed = false;
@@ -121,12 +128,12 @@ export class Rules {
       changed = true;
     }
     if (!changed) return committed;
-    for (const node of nodes) if (node.role === 'leader') this.#complete(node, list);
+    for (const node of nodes) if (node.role === 'leader') this.#checkCompleteness(node, list);
     return list;
   }
 
-  /** A committed entry stays durable on a majority forever. */
-  #kept(committed: Ledger['committed'], nodes: readonly NodeView[]): void {
+  /** Checks that every committed entry is still durable on a majority. */
+  #checkDurability(committed: Ledger['committed'], nodes: readonly NodeView[]): void {
     const majority = this.#majority;
     if (majority === null) return;
     committed.forEach(({ entry }, at) => {
@@ -140,8 +147,8 @@ export class Rules {
     });
   }
 
-  /** If two logs have an entry with the same index and term, they are equal up to that entry. */
-  #match(a: NodeView, b: NodeView): void {
+  /** Checks log matching: if two logs have an entry with the same index and term, they are equal up to that entry. */
+  #checkLogMatching(a: NodeView, b: NodeView): void {
     if (a.id === b.id || a.log.length === 0 || b.log.length === 0) return;
     const key = `${a.beforeIndex}/${a.beforeTerm}:${a.log.join(',')} ${b.beforeIndex}/${b.beforeTerm}:${b.log.join(',')}`;
     let found = this.#matching.get(key);
@@ -153,7 +160,11 @@ export class Rules {
   }
 }
 
-function answered(ledger: Ledger, { reads }: Transition, id: NodeId): Ledger['reads'] {
+/**
+ * Returns the reads that are still in progress after a transition. Throws if the transition answered a read with a
+ * stale index.
+ */
+function settleReads(ledger: Ledger, { reads }: Transition, id: NodeId): Ledger['reads'] {
   for (const { context, index } of reads) {
     const begun = ledger.reads.find((read) => read.context === context);
     if (begun !== undefined && index < begun.least) {
@@ -164,8 +175,8 @@ function answered(ledger: Ledger, { reads }: Transition, id: NodeId): Ledger['re
   return ledger.reads.filter(({ context }) => !reads.some((read) => read.context === context));
 }
 
-/** A leader never replaces entries in its log. */
-function appendsOnly(before: NodeView, after: NodeView): void {
+/** Checks that a leader never replaces entries in its log. */
+function checkAppendOnly(before: NodeView, after: NodeView): void {
   if (before.role !== 'leader' || after.role !== 'leader' || before.term !== after.term) return;
   const shift = after.beforeIndex - before.beforeIndex;
   for (let at = Math.max(0, shift); at < before.log.length; at++) {
@@ -180,6 +191,7 @@ function sameLog(a: NodeView, b: NodeView): boolean {
   return a.log.every((entry, at) => entry === b.log[at]);
 }
 
+/** Describes how two logs violate log matching. Returns null if they do not. */
 function mismatch(a: NodeView, b: NodeView): string | null {
   const first = Math.max(a.beforeIndex, b.beforeIndex) + 1;
   const last = Math.min(a.beforeIndex + a.log.length, b.beforeIndex + b.log.length);

@@ -1,4 +1,7 @@
-/** The inputs of a node in an exploration, and their texts. */
+/**
+ * Defines the inputs that a Raft node can receive in an exploration (the exhaustive search of states), and formats
+ * steps as text.
+ */
 import { confChange, parseChanges } from '@n3x/core/raft/confchange/describe';
 import { describeMessage } from '@n3x/core/raft/describe';
 import type { ConfChange, Message, NodeId } from '@n3x/core/raft/types';

@@ -1,12 +1,12 @@
 /**
- * All known states of single nodes. A node's next state depends only on its state and its input, so each pair is
- * computed once. This uses a real node that repeats the inputs which led to its state. The far more numerous states of
- * the whole group are combinations of these.
+ * Caches the states of single Raft nodes and the transitions between them. A node's next state depends only on its
+ * state and its input, so each pair is computed once. The computation uses a real node, recreated by replaying the
+ * inputs that led to its state. The far more numerous states of the whole group are combinations of these node states.
  */
 import { assert } from '@n3x/core/base/assert';
 import type { Entry, LogIndex, Message, NodeId, ReadState, Role, Term } from '@n3x/core/raft/types';
 import { Violation } from '../world/observer.ts';
-import { AS_IT_IS, canonical, type Renaming } from './canonical.ts';
+import { canonical, NO_RENAMING, type Renaming } from './canonical.ts';
 import type { Defect } from './defect.ts';
 import { ExploredNode } from './explored-node.ts';
 import { Interned, Numbers } from './interning.ts';
@@ -44,7 +44,7 @@ export interface NodeView {
 export interface Transition {
   /** Number of the node's next state. */
   readonly to: number;
-  /** Numbers of messages. */
+  /** Interned numbers of the messages that the node sent. */
   readonly sent: readonly number[];
   readonly reads: readonly ReadState[];
 }
@@ -58,10 +58,10 @@ interface NodeState {
   readonly next: Map<number, Transition | Violation>;
 }
 
-/** Number of real nodes to keep in their current state, in case the next input continues from there. */
+/** Maximum number of real nodes that are cached in their current state, so that the next input needs no replay. */
 const KEPT_NODES = 20_000;
 
-/** The states, transitions and messages. */
+/** Interns node states and messages as numbers, and memoises the transitions. */
 export class NodeTable {
   readonly messages: Interned<Message>;
   readonly #scenario: Scenario;
@@ -100,36 +100,39 @@ export class NodeTable {
     return this.#states.get(state).view;
   }
 
-  /** The number of the mirror image of a state. */
+  /** Returns the number of a state's mirror image: the same state with the node ids permuted by a renaming. */
   mirror(renaming: number, state: number): number {
     return this.#states.mirror(renaming, state);
   }
 
-  /** A number for an input other than a message, for {@link take}. */
+  /** Returns a negative number that identifies an input other than a message, for {@link take}. */
   input(input: OwnInput): number {
     return -1 - this.#inputs.of(JSON.stringify(input)).id;
   }
 
   /** A number for an entry. Entries with the same index, term and content have the same number. */
   entry(entry: Entry): number {
-    return this.#entries.of(canonical(entry, AS_IT_IS)).id;
+    return this.#entries.of(canonical(entry, NO_RENAMING)).id;
   }
 
-  /** The result of `input`, which has the number `number`, in `state`. Throws a {@link Violation} each time. */
+  /**
+   * Returns the transition that an input causes in `state`. `number` identifies the input, and `input` is called only
+   * on a cache miss. A {@link Violation} is cached too, and thrown on every call.
+   */
   take(state: number, number: number, input: () => NodeInput): Transition {
     const from = this.#states.get(state);
     let found = from.next.get(number);
     if (found === undefined) {
-      found = this.#work(state, from, input());
+      found = this.#computeTransition(state, from, input());
       from.next.set(number, found);
     }
     if (found instanceof Violation) throw found;
     return found;
   }
 
-  #work(state: number, from: NodeState, input: NodeInput): Transition | Violation {
+  #computeTransition(state: number, from: NodeState, input: NodeInput): Transition | Violation {
     this.#transitions++;
-    const node = this.#reach(state, from);
+    const node = this.#nodeInState(state, from);
     try {
       const { sent, reads } = node.take(input);
       const to = this.#add(node, { state, input });
@@ -140,8 +143,8 @@ export class NodeTable {
     }
   }
 
-  /** A real node in this state. */
-  #reach(state: number, { id, from }: NodeState): ExploredNode {
+  /** Returns a real node in this state, either from the cache or by replaying the inputs that led to it. */
+  #nodeInState(state: number, { id, from }: NodeState): ExploredNode {
     const live = this.#live.get(state);
     if (live !== undefined) {
       this.#live.delete(state);

@@ -6,7 +6,7 @@ import type { Message } from '@n3x/core/raft/types';
 import { parseDirective } from '../script/datadriven.ts';
 import { Environment } from '../script/environment.ts';
 import { raftHandler } from '../script/raft-script.ts';
-import { AS_IT_IS, canonical } from './canonical.ts';
+import { canonical, NO_RENAMING } from './canonical.ts';
 import { describeStep, type Step } from './node-input.ts';
 import { ELECTION_TICKS, firstState, type Scenario } from './scenario.ts';
 
@@ -16,7 +16,10 @@ export interface WrittenPath {
   readonly environment: Environment;
 }
 
-/** Writes a path. Throws when correct nodes cannot follow it, for example after a planted bug. */
+/**
+ * Converts the steps to a script that begins with the given comment lines. Throws when correct nodes cannot follow the
+ * path, for example after a planted bug.
+ */
 export function pathScript(scenario: Scenario, steps: readonly Step[], about: readonly string[]): WrittenPath {
   const script = new PathScript(scenario);
   script.begin(about);
@@ -52,8 +55,8 @@ class PathScript {
       ...(maxInflightMsgs === undefined ? [] : [`inflight=${maxInflightMsgs}`]),
     ].join(' ');
     const { index } = firstState(this.#scenario);
-    this.#block(about, [`add-nodes ${voters.length} voters=(${voters.join(',')}) index=${index} ${options}`]);
-    if (nodes > voters.length) this.#block([], [`add-nodes ${nodes - voters.length} ${options}`]);
+    this.#appendBlock(about, [`add-nodes ${voters.length} voters=(${voters.join(',')}) index=${index} ${options}`]);
+    if (nodes > voters.length) this.#appendBlock([], [`add-nodes ${nodes - voters.length} ${options}`]);
   }
 
   step(step: Step): void {
@@ -61,20 +64,20 @@ class PathScript {
     const about = [describeStep(step).replace(/\n/g, ' ')];
     const flush = `flush ${node}${this.#scenario.atomicWrites ? ' writes=true' : ''}`;
     if (input.type !== 'change') {
-      this.#block(about, [...this.#commands(step), flush]);
+      this.#appendBlock(about, [...this.#commands(step), flush]);
       return;
     }
     const words = input.change.split(' ');
     const transition = words.find((word) => word === 'explicit' || word === 'implicit');
     const changes = words.filter((word) => word !== transition).join(' ');
     const directive = `propose-conf-change ${node}${transition === undefined ? '' : ` transition=${transition}`}`;
-    this.#block(about, changes === '' ? [directive] : [directive, changes]);
-    this.#block([], [flush]);
+    this.#appendBlock(about, changes === '' ? [directive] : [directive, changes]);
+    this.#appendBlock([], [flush]);
   }
 
   end(): void {
-    this.#block([], ['raft-state']);
-    for (const { id } of this.environment.nodes) this.#block([], [`raft-log ${id}`]);
+    this.#appendBlock([], ['raft-state']);
+    for (const { id } of this.environment.nodes) this.#appendBlock([], [`raft-log ${id}`]);
   }
 
   #commands({ node, input, keep, lost }: Step): string[] {
@@ -113,13 +116,14 @@ class PathScript {
   #delivery(message: Message, options: string): string {
     const { from, to, type } = message;
     const alike = this.environment.underWay.filter((m) => m.from === from && m.to === to && m.type === type);
-    const wanted = canonical(message, AS_IT_IS);
-    const at = alike.findIndex((other) => canonical(other, AS_IT_IS) === wanted);
+    const wanted = canonical(message, NO_RENAMING);
+    const at = alike.findIndex((other) => canonical(other, NO_RENAMING) === wanted);
     if (at < 0) throw new Error(`no such message is in flight: ${wanted}`);
     return `deliver-one ${to} from=${from} type=${type}${at === 0 ? '' : ` at=${at + 1}`}${options}`;
   }
 
-  #block(about: readonly string[], lines: readonly string[]): void {
+  /** Runs one directive, and appends it to the script with its comments and its output. */
+  #appendBlock(about: readonly string[], lines: readonly string[]): void {
     const [first = '', ...input] = lines;
     const position = `line ${this.#text.split('\n').length}`;
     const output = this.#handle({ ...parseDirective(first, position), input: input.join('\n'), position });

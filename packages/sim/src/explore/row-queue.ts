@@ -1,4 +1,7 @@
-/** The queue of states to explore, in typed arrays because it holds millions of them. */
+/**
+ * Holds the queue of states to explore. A row is a state encoded as a list of numbers. The queue uses typed arrays
+ * because it holds millions of rows.
+ */
 
 const CHUNK = 1 << 18;
 

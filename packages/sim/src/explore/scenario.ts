@@ -53,13 +53,16 @@ export interface Scenario {
   /** Whether a write is durable immediately, which halves the length of paths. */
   readonly atomicWrites: boolean;
   /**
-   * Possible configuration changes: `l4`, or `v4 r1 explicit` for a joint configuration that is left explicitly. Empty
-   * leaves a joint one.
+   * Possible configuration changes: `l4` adds node 4 as a learner, and `v4 r1 explicit` adds voter 4 and removes node 1
+   * in a joint configuration that is left explicitly. The empty string leaves a joint configuration.
    */
   readonly changes: readonly string[];
   /** Maximum number of messages in flight. Steps that exceed it are skipped and counted. */
   readonly inFlight: number;
-  /** Fixed first steps, each settled before the next one: `elect 1`, `change 1 v4 r1 explicit`. */
+  /**
+   * Fixed first steps, such as `elect 1` or `change 1 v4 r1 explicit`. After each step, all writes complete and all
+   * messages are delivered.
+   */
   readonly opening: readonly string[];
 }
 

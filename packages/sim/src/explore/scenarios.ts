@@ -1,4 +1,4 @@
-/** The scenarios by name. Each is as small as its topic allows. */
+/** Lists the scenarios that the Raft explorer can search. Each is as small as its topic allows. */
 import type { Budgets, Scenario } from './scenario.ts';
 
 const NONE: Budgets = {
@@ -14,7 +14,7 @@ const NONE: Budgets = {
   transfers: 0,
 };
 
-/** Elections by the term alone. They need fewer messages than in production, and more can go wrong. */
+/** Elections without pre-vote and check-quorum. They need fewer messages than in production, and more can go wrong. */
 const PLAIN = { preVote: false, checkQuorum: false } as const;
 
 const THREE: Pick<Scenario, 'nodes' | 'voters' | 'changes' | 'inFlight' | 'opening' | 'raft'> = {

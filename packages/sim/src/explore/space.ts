@@ -1,6 +1,7 @@
 /**
- * The states of a group and the steps between them. A state is a row of small numbers: one per node, one for the
- * ledger, one for the remaining budgets, then the messages in flight in ascending order.
+ * Defines the state space of an explored Raft group: its states and the steps between them. A state is a row of small
+ * numbers: one per node, one for the ledger (the history that the safety rules need), one for the remaining budgets,
+ * then the messages in flight in ascending order.
  */
 import { assert } from '@n3x/core/base/assert';
 import type { Message, NodeId } from '@n3x/core/raft/types';
@@ -22,7 +23,7 @@ export interface Choice {
   /** Number of the node's input. */
   readonly input: number;
   readonly budget: Budget | null;
-  /** Number of the message that is no longer in flight. -1 for none. */
+  /** Number of the message that the step removes from the network. -1 for none. */
   readonly gone: number;
 }
 
@@ -76,25 +77,27 @@ export class Space {
     const ids = Array.from({ length: nodes }, (_, i) => i + 1);
     let row: Row = [...ids.map((id) => this.table.first(id)), this.#ledgers.add(EMPTY_LEDGER), left];
     for (const text of opening) {
-      row = this.#open(
+      row = this.#applyOpeningStep(
         row,
-        openingStep(text, (node, input) => this.#own(node, input, null)),
+        openingStep(text, (node, input) => this.#localChoice(node, input, null)),
       );
       row = this.#settle(row);
     }
     return row;
   }
 
+  /** Completes writes and delivers messages until none remain. */
   #settle(row: Row): Row {
     for (let count = 0; count < SETTLING_STEPS; count++) {
-      const choice = this.#settling(row);
+      const choice = this.#nextSettlingStep(row);
       if (choice === undefined) return row;
-      row = this.#open(row, choice);
+      row = this.#applyOpeningStep(row, choice);
     }
     throw new Error(`scenario ${this.scenario.name} does not settle`);
   }
 
-  #open(row: Row, choice: Choice): Row {
+  /** Applies one step of the scenario's opening and records it. */
+  #applyOpeningStep(row: Row, choice: Choice): Row {
     this.#opening.push(choice.step);
     const next = this.#apply(row, this.views(row), choice, true);
     if (next instanceof Violation) throw next;
@@ -102,14 +105,18 @@ export class Space {
     return next;
   }
 
-  /** The oldest write, or otherwise any message. */
-  #settling(row: Row): Choice | undefined {
-    for (const { id, writes } of this.views(row)) if (writes > 0) return this.#own(id, { type: 'store' }, null);
+  /**
+   * Picks the next step of settling: a node's oldest pending write, or otherwise any message. Returns undefined if
+   * neither remains.
+   */
+  #nextSettlingStep(row: Row): Choice | undefined {
+    for (const { id, writes } of this.views(row)) if (writes > 0) return this.#localChoice(id, { type: 'store' }, null);
     const number = row[this.scenario.nodes + 2];
     return number === undefined ? undefined : this.#delivery(number, false);
   }
 
-  #own(node: number, input: OwnInput, budget: Budget | null): Choice {
+  /** Builds the choice for an input other than a message. */
+  #localChoice(node: number, input: OwnInput, budget: Budget | null): Choice {
     return { step: { node, input, keep: false, lost: null }, input: this.table.input(input), budget, gone: -1 };
   }
 
@@ -153,24 +160,24 @@ export class Space {
   *#choices(row: Row, views: readonly NodeView[]): Generator<Choice> {
     const { nodes } = this.scenario;
     for (const view of views) {
-      for (const [input, budget] of this.#inputs(row, view)) yield this.#own(view.id, input, budget);
+      for (const [input, budget] of this.#inputs(row, view)) yield this.#localChoice(view.id, input, budget);
     }
-    const doubles = this.#left(row, 'duplicates') > 0;
-    const losses = this.#left(row, 'drops') > 0;
+    const mayDuplicate = this.#budgetLeft(row, 'duplicates') > 0;
+    const mayLose = this.#budgetLeft(row, 'drops') > 0;
     for (let at = nodes + 2; at < row.length; at++) {
       const number = row[at] ?? 0;
       // One of several equal messages is enough.
       if (at > nodes + 2 && number === row[at - 1]) continue;
       yield this.#delivery(number, false);
-      if (doubles) yield this.#delivery(number, true);
-      if (losses) yield this.#loss(number);
+      if (mayDuplicate) yield this.#delivery(number, true);
+      if (mayLose) yield this.#loss(number);
     }
   }
 
   *#inputs(row: Row, view: NodeView): Generator<readonly [OwnInput, Budget | null]> {
     const { scenario } = this;
-    const has = (budget: Budget): boolean => this.#left(row, budget) > 0;
-    const nth = (budget: Budget): number => scenario.budgets[budget] - this.#left(row, budget) + 1;
+    const has = (budget: Budget): boolean => this.#budgetLeft(row, budget) > 0;
+    const nth = (budget: Budget): number => scenario.budgets[budget] - this.#budgetLeft(row, budget) + 1;
     const leads = view.role === 'leader';
     if (view.writes > 0) yield [{ type: 'store' }, null];
     if (!leads && view.isVoter && has('elections')) yield [{ type: 'election' }, 'elections'];
@@ -191,7 +198,7 @@ export class Space {
     if (has('crashes')) yield [{ type: 'crash' }, 'crashes'];
   }
 
-  #left(row: Row, budget: Budget): number {
+  #budgetLeft(row: Row, budget: Budget): number {
     return ((row[this.scenario.nodes + 1] ?? 0) >> (BUDGETS.indexOf(budget) * BUDGET_BITS)) & BUDGET_MAX;
   }
 
@@ -204,8 +211,8 @@ export class Space {
     try {
       const transition = this.table.take(state, choice.input, () => step.input);
       const { to, sent, reads } = transition;
-      // Skip a message without an effect. It stays in flight and may have one later, and that state covers the state
-      // without it.
+      // Skips the delivery of a message that has no effect. The message stays in flight and may have an effect later,
+      // so the current state already covers the state without it.
       if (!opening && to === state && sent.length === 0 && reads.length === 0) return undefined;
       const next = row.slice(0, nodes + 2);
       next[at] = to;
@@ -256,7 +263,10 @@ export class Space {
     return (!preVote && !checkQuorum) || (message.type !== 'MsgApp' && message.type !== 'MsgHeartbeat');
   }
 
-  /** The representative of a state and all its mirror images. */
+  /**
+   * Returns the one row that represents a state and all its mirror images, which differ only by a permutation of the
+   * node ids.
+   */
   canonical(row: Row): Row {
     const { nodes } = this.scenario;
     let best: Row | undefined;

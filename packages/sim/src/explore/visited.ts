@@ -1,12 +1,12 @@
 /**
- * The visited states as 64-bit hashes, with the previous state and step of each. The chance that any two of n states
- * share a hash is about n squared over 2^65: one in two hundred thousand for ten million states. Then the second one is
- * skipped.
+ * Stores the visited states as 64-bit hashes, with the previous state and step of each. The chance that any two of n
+ * states share a hash is about n squared over 2^65: less than one in two hundred thousand for ten million states. After
+ * such a collision, the second state is skipped.
  */
 
 const FIRST_CAPACITY = 1 << 16;
 
-/** A set of rows with the path to each. */
+/** A hash set of rows (states encoded as numbers), with the path to each row. */
 export class Visited {
   #high: Uint32Array<ArrayBuffer>;
   #low: Uint32Array<ArrayBuffer>;
@@ -55,6 +55,7 @@ export class Visited {
     return steps.reverse();
   }
 
+  /** Returns the slot that holds this hash, or else the empty slot for it. */
   #find(high: number, low: number): number {
     const mask = this.#slot.length - 1;
     let at = (high ^ Math.imul(low, 0x9e3779b1)) & mask;
@@ -77,18 +78,18 @@ export class Visited {
       this.#low[to] = low[at] ?? 0;
       this.#slot[to] = number;
     }
-    this.#parent = longer(this.#parent);
-    this.#step = longer(this.#step);
+    this.#parent = doubled(this.#parent);
+    this.#step = doubled(this.#step);
   }
 }
 
-function longer(list: Uint32Array<ArrayBuffer>): Uint32Array<ArrayBuffer> {
+function doubled(list: Uint32Array<ArrayBuffer>): Uint32Array<ArrayBuffer> {
   const next = new Uint32Array(list.length * 2);
   next.set(list);
   return next;
 }
 
-/** Two mixing lanes over the numbers of a row. */
+/** Hashes a row to 64 bits, returned as two 32-bit halves. */
 function hash(row: readonly number[]): readonly [number, number] {
   let high = 0x9e3779b9 ^ row.length;
   let low = 0x85ebca6b;

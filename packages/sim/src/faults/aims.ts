@@ -1,5 +1,5 @@
 /**
- * Faults aimed at critical moments, which random faults would rarely hit. Examples: power fails just after a host has
+ * Injects faults at critical moments, which random faults would rarely hit. Examples: power fails just after a host has
  * voted or acknowledged an entry. A leader is cut off with entries that only some hosts have, or killed right after a
  * client learned that its change took effect.
  */
@@ -21,19 +21,22 @@ export interface AimedRates {
   readonly acknowledgement: number;
   /** A leader is cut off, alone or with the follower that it has just sent entries to. */
   readonly append?: number;
-  /** A leader sleeps while it is cut off, and wakes up before the network recovers. */
+  /** A leader's process is frozen while it is cut off, and resumes before the network recovers. */
   readonly sleep?: number;
   /** Power fails during the installation of a snapshot's last piece. */
   readonly snapshot?: number;
   /** The leader is killed right after any host has told a client that its change took effect. */
   readonly answer?: number;
-  /** A host fails briefly, is cut off or runs out of room during a step of a snapshot, a copy, a restore or a transfer. */
+  /**
+   * A host fails briefly, is cut off or runs out of disk space during a step of a snapshot, a copy, a restore or a
+   * transfer.
+   */
   readonly step?: number;
-  /** Hosts of VMs with replicas are away for longer than a lease, and replicas fall behind. */
+  /** Hosts of VMs with replicas are unavailable for longer than a lease, and replicas fall behind. */
   readonly outages?: true;
   /** Pools fail or are full for a long time. */
   readonly pools?: true;
-  /** Hosts with mirrors are away for longer than a lease, or lose their storage network or disk. */
+  /** Hosts with mirrors are unavailable for longer than a lease, or lose their storage network or disk. */
   readonly mirrors?: true;
 }
 
@@ -128,6 +131,7 @@ export class AimedFaults implements WorldObserver {
     this.#disturb(host);
   }
 
+  /** With the probability `step`, schedules a brief random fault on the host. */
   #disturb({ name: host }: ObservedHost): void {
     const { step = 0 } = this.#rates;
     if (step === 0 || this.#random.below(1_000) >= step) return;
@@ -143,12 +147,17 @@ export class AimedFaults implements WorldObserver {
     if (fault !== undefined) this.#later(this.#random.below(STEP_MS), fault);
   }
 
+  /** With a probability of `rate` permille, schedules a brief power failure of the host. */
   #powerOff(host: ObservedHost, rate: number): void {
     if (rate === 0 || this.#random.below(1_000) >= rate) return;
     const downMs = 1 + this.#random.below(DOWN_MS);
     this.#later(this.#random.below(AFTER_MS * 1_000) / 1_000, { type: 'power', host: host.name, downMs });
   }
 
+  /**
+   * With the probability `append`, partitions the leader from the other hosts, alone or together with the follower
+   * `to`, and heals the network later.
+   */
   #cutOff(host: ObservedHost, to: NodeId): void {
     const { append = 0 } = this.#rates;
     if (append === 0 || this.#random.below(1_000) >= append) return;

@@ -1,9 +1,14 @@
-/** Faults and their repairs as plain data, so that a schedule can be stored and shrunk. */
+/**
+ * Defines faults and their repairs as plain data, so that a schedule can be stored and shrunk. In the names of faults,
+ * a "switch" is the fencing watchdog.
+ */
 
 /** A host by name, or `leader` for the current leader. */
 export type FaultTarget = string;
 
-/** Misbehaviours of a peer. It never lies about its own log or vote, which no Raft survives. */
+/**
+ * Misbehaviours of a peer. The peer never lies about its own log or vote, because no Raft implementation survives that.
+ */
 export const MISBEHAVIOURS = ['replay', 'stale', 'forge', 'misroute', 'malform', 'term'] as const;
 
 /** One of {@link MISBEHAVIOURS}. */
@@ -76,7 +81,7 @@ export const SUDDEN_FAULTS = [
   'remove',
   /** Replaces its daemon with the next build, which reads a newer command format. */
   'upgrade',
-  /** Restores the previous build. It must stop when the format in force is newer. */
+  /** Restores the previous build. That build must stop if the cluster has reached a newer command format. */
   'downgrade',
 ] as const;
 
@@ -86,8 +91,9 @@ export type Fault =
   | { readonly type: (typeof LASTING_FAULTS)[number]; readonly host: FaultTarget; readonly forMs: number }
   | { readonly type: (typeof SUDDEN_FAULTS)[number]; readonly host: FaultTarget }
   /**
-   * `crash`: the daemon is killed. `stop`: it stops in an orderly way, as for an upgrade. `power`: the machine loses
-   * power, including its VMs and all unsynced data. `shutdown`: it goes down in order, and `all` do so at once. It returns after `downMs`.
+   * `crash`: the daemon is killed. `stop`: the daemon stops gracefully, as for an upgrade. `power`: the machine loses
+   * power, including its VMs and all unsynced data. `shutdown`: the machine shuts down gracefully. For the last two,
+   * the host `all` means every machine at once. The host returns after `downMs`.
    */
   | { readonly type: 'crash' | 'stop' | 'power' | 'shutdown'; readonly host: FaultTarget; readonly downMs?: number }
   /** A new machine joins. */

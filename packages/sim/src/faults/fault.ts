@@ -66,7 +66,7 @@ export const FAULT_FORMS: Readonly<Record<Fault['type'], string>> = {
 
 /** The line for a fault, in the form that {@link parseSchedule} reads. */
 export function formatFault({ atMs, fault }: TimedFault): string {
-  return `at ${time(atMs)} ${what(fault)}`;
+  return `at ${formatTime(atMs)} ${faultText(fault)}`;
 }
 
 /** The text of a schedule, in the form that {@link parseSchedule} reads: one line per fault. */
@@ -74,30 +74,30 @@ export function formatSchedule(schedule: FaultSchedule): string {
   return schedule.map((fault) => `${formatFault(fault)}\n`).join('');
 }
 
-function time(ms: number): string {
+function formatTime(ms: number): string {
   return ms % 1_000 === 0 ? `${ms / 1_000}s` : `${ms}ms`;
 }
 
-function lasting(forMs: number | undefined): string {
-  return forMs === undefined ? '' : ` for ${time(forMs)}`;
+function durationSuffix(forMs: number | undefined): string {
+  return forMs === undefined ? '' : ` for ${formatTime(forMs)}`;
 }
 
 function linkText({ from, to, both }: FaultLink): string {
   return `${from} ${both ? '-' : '>'} ${to}`;
 }
 
-function what(fault: Fault): string {
+function faultText(fault: Fault): string {
   switch (fault.type) {
     case 'partition':
-      return `partition ${fault.groups.map((group) => group.join(' ')).join(' | ')}${lasting(fault.forMs)}`;
+      return `partition ${fault.groups.map((group) => group.join(' ')).join(' | ')}${durationSuffix(fault.forMs)}`;
     case 'cut':
-      return `cut ${linkText(fault)}${lasting(fault.forMs)}`;
+      return `cut ${linkText(fault)}${durationSuffix(fault.forMs)}`;
     case 'mend':
       return `mend ${linkText(fault)}`;
     case 'flap':
-      return `flap ${linkText(fault)} every ${time(fault.everyMs)}${lasting(fault.forMs)}`;
+      return `flap ${linkText(fault)} every ${formatTime(fault.everyMs)}${durationSuffix(fault.forMs)}`;
     case 'slow-link':
-      return `slow-link ${linkText(fault)} by ${fault.by}${lasting(fault.forMs)}`;
+      return `slow-link ${linkText(fault)} by ${fault.by}${durationSuffix(fault.forMs)}`;
     case 'heal':
     case 'join':
       return fault.type;
@@ -105,15 +105,15 @@ function what(fault: Fault): string {
     case 'stop':
     case 'power':
     case 'shutdown':
-      return `${fault.type} ${fault.host}${lasting(fault.downMs)}`;
+      return `${fault.type} ${fault.host}${durationSuffix(fault.downMs)}`;
     case 'drift':
       return `drift ${fault.host} ${fault.ppm}ppm`;
     case 'jump':
-      return `jump ${fault.host} ${time(fault.byMs)}`;
+      return `jump ${fault.host} ${formatTime(fault.byMs)}`;
     case 'misbehave':
-      return `misbehave ${fault.host} ${fault.how}${lasting(fault.forMs)}`;
+      return `misbehave ${fault.host} ${fault.how}${durationSuffix(fault.forMs)}`;
     default:
-      return `${fault.type} ${fault.host}${'forMs' in fault ? lasting(fault.forMs) : ''}`;
+      return `${fault.type} ${fault.host}${'forMs' in fault ? durationSuffix(fault.forMs) : ''}`;
   }
 }
 
@@ -146,13 +146,14 @@ function isKind(type: string): type is Fault['type'] {
   return Object.hasOwn(FAULT_FORMS, type);
 }
 
+/** Parses the words of one line. Returns an error message if the line is invalid. */
 function parseLine([at, when = '', type = '', ...rest]: readonly string[]): TimedFault | string {
   const atMs = parseTime(when);
   if (at !== 'at' || atMs === undefined) return 'it must begin with a time, as in `at 10s heal`';
   if (atMs < 0) return 'its time is negative';
   if (!isKind(type)) return `unknown fault ${type || '(none named)'}: choose ${Object.keys(FAULT_FORMS).join(', ')}`;
   const fault = parseFault(type, rest);
-  return fault === undefined ? `write ${type} as in \`at ${time(atMs)} ${FAULT_FORMS[type]}\`` : { atMs, fault };
+  return fault === undefined ? `write ${type} as in \`at ${formatTime(atMs)} ${FAULT_FORMS[type]}\`` : { atMs, fault };
 }
 
 const TARGET = /^[a-z][a-z0-9-]*$/;
@@ -243,7 +244,7 @@ function parseMisbehaviour(all: readonly string[]): Fault | undefined {
   return { type: 'misbehave', host, how, forMs };
 }
 
-/** A fault that takes one host, and at most a duration. */
+/** Parses a fault whose arguments are one host and an optional duration. */
 function parseHostFault(type: Fault['type'], all: readonly string[]): Fault | undefined {
   const [words, forMs] = takeTime(all, 'for');
   const host = target(words[0]);
@@ -266,6 +267,6 @@ function parsePartition(all: readonly string[]): Fault | undefined {
     .split('|')
     .map((group) => group.trim().split(/\s+/));
   const named = groups.flat();
-  const sound = groups.length > 1 && named.every((name) => TARGET.test(name)) && new Set(named).size === named.length;
-  return sound ? { type: 'partition', groups, ...(forMs !== undefined && { forMs }) } : undefined;
+  const isValid = groups.length > 1 && named.every((name) => TARGET.test(name)) && new Set(named).size === named.length;
+  return isValid ? { type: 'partition', groups, ...(forMs !== undefined && { forMs }) } : undefined;
 }

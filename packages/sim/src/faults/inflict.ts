@@ -1,4 +1,4 @@
-/** Applies faults to a world and reverts them. */
+/** Applies faults to a simulated world and reverts them. As in Jepsen, the fault injector is called the nemesis. */
 import type { NodeId } from '@n3x/core/raft/types';
 import { between, type Obstacle } from '../world/reachability.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
@@ -9,7 +9,7 @@ import type { FaultLink, Misbehaviour, NetworkFault } from './fault-kinds.ts';
 /** Slowdown factor of a slow disk. */
 const SLOW_FACTOR = 100;
 
-/** Actions that need people or other parts of a run. */
+/** Actions that the nemesis delegates, because they need a simulated operator or another part of the run. */
 export interface NemesisHelp {
   /** Whether the cluster can permanently lose the data of `host`. */
   mayLose(host: SimulatedHost): boolean;
@@ -30,10 +30,13 @@ export class Nemesis {
   readonly #world: World;
   readonly #tell: (fault: Fault) => void;
   readonly #help: NemesisHelp;
-  /** Reverts of lasting faults. Network faults are separate, because they heal together. */
-  readonly #obstacles = new Set<() => void>();
-  readonly #others = new Set<() => void>();
-  /** Cuts by direction. */
+  /**
+   * Functions that revert the lasting faults. Blocked network paths have their own set, because `heal` ends them
+   * together.
+   */
+  readonly #networkUndos = new Set<() => void>();
+  readonly #otherUndos = new Set<() => void>();
+  /** Functions that revert the `cut` faults, by direction (`from>to`). */
   readonly #cuts = new Map<string, Set<() => void>>();
   /** Increases when everything is reverted, which cancels the later steps of faults. */
   #era = 0;
@@ -63,7 +66,7 @@ export class Nemesis {
   relent(): void {
     this.#era++;
     this.#heal();
-    for (const undo of [...this.#others]) undo();
+    for (const undo of [...this.#otherUndos]) undo();
     for (const host of this.#world.hosts) {
       host.slowDisk(1);
       host.disk.mend();
@@ -102,7 +105,7 @@ export class Nemesis {
         return;
       }
       case 'cut':
-        for (const [from, to] of this.#ways(fault)) {
+        for (const [from, to] of this.#directions(fault)) {
           const name = `${from}>${to}`;
           const cuts = this.#cuts.get(name) ?? new Set();
           this.#cuts.set(name, cuts);
@@ -110,7 +113,7 @@ export class Nemesis {
         }
         return;
       case 'mend':
-        for (const [from, to] of this.#ways(fault)) {
+        for (const [from, to] of this.#directions(fault)) {
           for (const undo of this.#cuts.get(`${from}>${to}`) ?? []) undo();
           this.#cuts.delete(`${from}>${to}`);
         }
@@ -119,8 +122,8 @@ export class Nemesis {
         this.#flap(fault);
         return;
       case 'slow-link':
-        for (const [from, to] of this.#ways(fault)) {
-          this.#lasts(this.#others, this.#world.network.slow(from, to, fault.by), fault.forMs);
+        for (const [from, to] of this.#directions(fault)) {
+          this.#revertAfter(this.#otherUndos, this.#world.network.slow(from, to, fault.by), fault.forMs);
         }
         return;
       case 'heal':
@@ -131,7 +134,7 @@ export class Nemesis {
 
   /** Alternately cuts and restores a link. */
   #flap(fault: Extract<NetworkFault, { type: 'flap' }>): void {
-    const ways = this.#ways(fault);
+    const ways = this.#directions(fault);
     const cut: Obstacle = (sender, receiver) => ways.some(([from, to]) => sender === from && receiver === to);
     let open: (() => void) | undefined;
     let ended = false;
@@ -149,7 +152,7 @@ export class Nemesis {
       ended = true;
       open?.();
     };
-    this.#lasts(this.#obstacles, end, fault.forMs);
+    this.#revertAfter(this.#networkUndos, end, fault.forMs);
   }
 
   #onHost(host: SimulatedHost, fault: HostFault): void {
@@ -170,7 +173,7 @@ export class Nemesis {
         if (fault.downMs !== undefined) this.#later(fault.downMs, () => host.start());
         return;
       case 'small-packets':
-        this.#lasts(this.#obstacles, this.#world.network.narrow(id), fault.forMs);
+        this.#revertAfter(this.#networkUndos, this.#world.network.narrow(id), fault.forMs);
         return;
       case 'stop':
       case 'shutdown':
@@ -200,28 +203,29 @@ export class Nemesis {
       case 'failing-driver':
       case 'hanging-driver':
       case 'full-driver':
-        this.#lasts(this.#others, host.driver.trouble(fault.type), fault.forMs);
+        this.#revertAfter(this.#otherUndos, host.driver.trouble(fault.type), fault.forMs);
         return;
       case 'broken-switch':
-        this.#lasts(this.#others, host.fence.break(), fault.forMs);
+        this.#revertAfter(this.#otherUndos, host.fence.break(), fault.forMs);
         return;
       case 'late-switch':
       case 'dead-switch':
         this.#onHost(host, { ...fault, type: 'isolate' });
-        if (fault.type === 'late-switch') this.#lasts(this.#others, host.fence.delay(), fault.forMs);
-        // By then the last grant has armed it.
+        if (fault.type === 'late-switch') this.#revertAfter(this.#otherUndos, host.fence.delay(), fault.forMs);
+        // After this delay, the last lease grant has armed the fencing watchdog.
         else this.#later(1_000, () => host.fence.kill());
         return;
       case 'no-fence':
         this.#onHost(host, { ...fault, type: 'stall' });
-        // By then the last order has armed it.
+        // After this delay, the daemon's last order has armed the fencing watchdog.
         this.#later(100, () => host.fence.kill());
         return;
       case 'broken-pool':
-        this.#lasts(this.#others, host.volumes.break(), fault.forMs);
+        this.#revertAfter(this.#otherUndos, host.volumes.break(), fault.forMs);
         return;
       case 'cut-storage':
-        if (host.volumes.mirrors !== undefined) this.#lasts(this.#others, host.volumes.mirrors.cut(), fault.forMs);
+        if (host.volumes.mirrors !== undefined)
+          this.#revertAfter(this.#otherUndos, host.volumes.mirrors.cut(), fault.forMs);
         return;
       case 'lose-mirrors':
         this.#onHost(host, { type: 'power', host: host.name, downMs: fault.forMs });
@@ -249,12 +253,15 @@ export class Nemesis {
         host.clock.jumpWall(fault.byMs);
         return;
       case 'misbehave':
-        this.#lasts(this.#others, this.#help.misbehave(host, fault.how), fault.forMs);
+        this.#revertAfter(this.#otherUndos, this.#help.misbehave(host, fault.how), fault.forMs);
         return;
     }
   }
 
-  /** Like `crash`, but orderly, which takes a while. The restart follows unless everything was reverted meanwhile. */
+  /**
+   * Stops the daemon or shuts the machine down gracefully, which takes a while. Then restarts the host after `downMs`,
+   * or at once if all faults were reverted meanwhile.
+   */
   #stop(host: SimulatedHost, what: 'stop' | 'shutdown', downMs: number | undefined): void {
     const era = this.#era;
     host.orderly[what === 'stop' ? 'begin' : 'shutDown'](() => {
@@ -263,8 +270,11 @@ export class Nemesis {
     });
   }
 
-  /** The directions of a link between existing hosts. */
-  #ways({ from, to, both }: FaultLink): (readonly [NodeId, NodeId])[] {
+  /**
+   * Returns the directions of a link as pairs of sender and receiver. Returns none unless it joins two different
+   * existing hosts.
+   */
+  #directions({ from, to, both }: FaultLink): (readonly [NodeId, NodeId])[] {
     const one = this.#find(from)?.id;
     const other = this.#find(to)?.id;
     if (one === undefined || other === undefined || one === other) return [];
@@ -272,11 +282,11 @@ export class Nemesis {
   }
 
   #block(obstacle: Obstacle, forMs: number | undefined): () => void {
-    return this.#lasts(this.#obstacles, this.#world.network.block(obstacle), forMs);
+    return this.#revertAfter(this.#networkUndos, this.#world.network.block(obstacle), forMs);
   }
 
   /** Registers the revert of a fault and runs it after `forMs`. Returns a function that runs it earlier. */
-  #lasts(among: Set<() => void>, undo: () => void, forMs: number | undefined): () => void {
+  #revertAfter(among: Set<() => void>, undo: () => void, forMs: number | undefined): () => void {
     const once = (): void => {
       if (among.delete(once)) undo();
     };
@@ -286,7 +296,7 @@ export class Nemesis {
   }
 
   #heal(): void {
-    for (const undo of [...this.#obstacles]) undo();
+    for (const undo of [...this.#networkUndos]) undo();
     this.#cuts.clear();
     this.#world.network.heal();
   }

@@ -1,15 +1,21 @@
-/** Faults of the hosts that have mirrors: they are away for longer than a lease, or lose their storage network or disk. */
+/**
+ * Injects faults into hosts that have mirrors. Such a host is unavailable for longer than a lease, or loses its storage
+ * network or disk.
+ */
 import type { Random } from '@n3x/core/base/random';
 import { mirrored } from '@n3x/core/machine/mirror/mirrored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Fault } from './fault.ts';
 
-/** Least and most time in ms that a host is away, of a brief fault, and between two faults of one sort. */
+/**
+ * Minimum and maximum durations in ms: of a host's outage, of a brief fault, and of the pause between two faults of one
+ * kind.
+ */
 const AWAY_MS = [9_000, 18_000] as const;
 const BRIEF_MS = [300, 5_000] as const;
 const PAUSE_MS = [500, 10_000] as const;
 
-/** Plans one outage at a time, and one fault of the storage beside it. */
+/** Plans one host outage at a time, and in parallel one storage fault at a time. */
 export class MirrorFaults {
   readonly #random: Random;
   readonly #nowMs: () => number;
@@ -24,18 +30,21 @@ export class MirrorFaults {
     this.#later = later;
   }
 
-  /** Call this often, with the state of any host. */
+  /**
+   * Plans the next outage or storage fault for a random mirror, if one is due. Call this often, with the state of any
+   * host.
+   */
   look(state: ClusterState): void {
     const nowMs = this.#nowMs();
     if (nowMs < Math.min(this.#nextOutageMs, this.#nextStorageMs)) return;
     const known = mirrored(state, this.#pick([...state.table('mirror').all()])?.name ?? '');
     if (known === undefined) return;
     const { place, link } = known;
-    if (nowMs >= this.#nextOutageMs) this.#nextOutageMs = nowMs + this.#outage(place.host);
-    else this.#nextStorageMs = nowMs + this.#storage((this.#pick([place, link.peer]) ?? place).host);
+    if (nowMs >= this.#nextOutageMs) this.#nextOutageMs = nowMs + this.#planOutage(place.host);
+    else this.#nextStorageMs = nowMs + this.#planStorageFault((this.#pick([place, link.peer]) ?? place).host);
   }
 
-  #outage(host: string): number {
+  #planOutage(host: string): number {
     const forMs = this.#between(AWAY_MS);
     return this.#plan(forMs, [
       ...(['power', 'power', 'crash'] as const).map((type) => ({ type, host, downMs: forMs })),
@@ -43,7 +52,7 @@ export class MirrorFaults {
     ]);
   }
 
-  #storage(host: string): number {
+  #planStorageFault(host: string): number {
     const forMs = this.#between(BRIEF_MS);
     return this.#plan(forMs, [{ type: this.#random.below(8) === 0 ? 'lose-mirrors' : 'cut-storage', host, forMs }]);
   }

@@ -1,13 +1,19 @@
-/** Faults that never overlap. Each meets a healthy cluster, so everything that it costs is its own. */
+/**
+ * Generates faults that never overlap. Each fault hits a healthy cluster, so any damage can be attributed to that fault
+ * alone.
+ */
 import type { Random } from '@n3x/core/base/random';
 import { GUEST_SHUTDOWN_MS } from '../world/orderly-stop.ts';
 import type { Fault, TimedFault } from './fault-kinds.ts';
 
-/** Time in ms after the end of a fault in which a cluster gets well again. */
+/** Time in ms that the cluster gets to recover after the end of a fault. */
 export const RECOVERY_MS = 20_000;
 /** Time in ms before the first fault, in which VMs start. */
 const FIRST_MS = 8_000;
-/** Least and most time in ms of a fault, and of a restart of n3xd, which the lease for it outlasts. */
+/**
+ * Minimum and maximum durations in ms of a fault, and of a restart of n3xd. The lease that covers a restart lasts
+ * longer than the restart.
+ */
 const LASTS_MS = [8_000, 40_000] as const;
 const RESTART_MS = [1_000, 7_000] as const;
 
@@ -48,7 +54,7 @@ export function oneByOne(
       { type: 'shutdown', host: 'all', downMs: forMs },
       { type: 'stop', host, downMs: between(RESTART_MS) },
       ...(only === 'no-fence' ? [{ type: only, host, forMs }] : []),
-      // The switch between all hosts is away.
+      // The network switch between all hosts fails.
       { type: 'partition', groups: names.map((name) => [name]), forMs },
     ];
     const allowed = kinds.filter(({ type }) => type === (only ?? type));

@@ -1,6 +1,6 @@
 /**
- * Faults that make VMs fail over with their data. One host after the other is away for longer than a lease, and in
- * between the replicas of some hosts fall behind.
+ * Injects faults that make VMs fail over with their data. In an outage, a host is unavailable for longer than a lease.
+ * Outages hit one host after another. Between them, lags make the replicas on some hosts fall behind.
  */
 import type { Random } from '@n3x/core/base/random';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -8,21 +8,23 @@ import { isFenced, type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import type { ObservedHost } from '../world/observer.ts';
 import type { Fault } from './fault.ts';
 
-/** Least and most time in ms that a host is away, and that its replicas fall behind. */
+/** Minimum and maximum durations in ms of an outage and of a lag. */
 const AWAY_MS = [9_000, 13_000] as const;
 const LAG_MS = [8_000, 18_000] as const;
-/** Time in ms at which most VMs have their first replica. */
+/** Time in ms by which most VMs have their first replica. */
 const FIRST_MS = 7_000;
-/** Least time in ms between the starts of two outages, and of two lags. */
+/** Minimum time in ms between the starts of two outages, and of two lags. */
 const OUTAGE_APART_MS = 3_000;
 const LAG_APART_MS = 5_000;
-/** Time in ms for which an outage waits for a host whose VM has several replicas. */
-const CHOOSY_MS = 3_000;
+/**
+ * Time in ms for which a due outage waits for a host whose VM has several replicas. After that, one replica is enough.
+ */
+const PREFER_SEVERAL_MS = 3_000;
 /** Maximum time in ms from an event to its fault. */
 const DELAY_MS = 300;
 
-/** The most replicas of different ages that any VM under the lease of this host has. */
-function mostReplicas(state: ClusterState, hostId: number): number {
+/** Returns the highest number of replicas that any fenced VM on this host has. */
+function maxReplicas(state: ClusterState, hostId: number): number {
   const replicas = [...state.table('snapshot').all()].filter(
     ({ purpose, holders }) => purpose === 'replica' && holders.length > 1,
   );
@@ -31,7 +33,7 @@ function mostReplicas(state: ClusterState, hostId: number): number {
   return Math.max(0, ...vms.map((vm) => ofVm(vm).length));
 }
 
-/** Decides when and how hosts are away. It leaves a majority of the hosts alone. */
+/** Decides when and how hosts become unavailable. A majority of the hosts is always spared. */
 export class Outages {
   readonly #random: Random;
   readonly #nowMs: () => number;
@@ -48,39 +50,49 @@ export class Outages {
     this.#later = later;
   }
 
-  /** A guest has written on this host. It may now be away, with writes that no replica has. */
+  /**
+   * Called when a guest has written on this host. May start an outage, so that the host fails with writes that no
+   * replica has.
+   */
   written(host: ObservedHost): void {
     const state = host.loop?.state;
     const lateMs = this.#nowMs() - this.#nextOutageMs;
     if (lateMs < 0 || state === undefined) return;
-    if (mostReplicas(state, host.id) >= (lateMs < CHOOSY_MS ? 2 : 1)) this.#takeAway(host);
+    if (maxReplicas(state, host.id) >= (lateMs < PREFER_SEVERAL_MS ? 2 : 1)) this.#startOutage(host);
   }
 
-  /** This host has restored a volume, or transfers one. It may be away before its VM has a new replica, or before it has even started. */
+  /**
+   * Called when this host has restored a volume or is transferring one. May start an outage before the VM has a new
+   * replica, or before it has even started.
+   */
   restored(host: ObservedHost): void {
-    if (this.#random.below(8) === 0) this.#takeAway(host);
+    if (this.#random.below(8) === 0) this.#startOutage(host);
   }
 
-  /** This host has fetched a snapshot. It may miss the next ones, because its pool is full or the source is cut off. */
+  /**
+   * Called when this host has fetched a snapshot. May start a lag: the host misses the next snapshots, because its pool
+   * is full or the source is cut off.
+   */
   fetched({ name: host, loop }: ObservedHost, id: string): void {
     const source = loop?.state.table('snapshot').get(id)?.holders[0]?.host;
     if (this.#nowMs() < this.#nextLagMs || source === undefined) return;
     this.#nextLagMs = this.#nowMs() + LAG_APART_MS;
     const forMs = this.#between(LAG_MS);
     const full = { type: 'full-driver', host, forMs } as const;
-    // A host that cannot reach the leader is away, and one more of those may cost the quorum.
+    // Never cut a link to the leader. That would amount to another outage, which may cost the quorum.
     const mayCut = ![host, source].includes(loop?.state.host(loop.status.leaderId)?.name ?? host);
     this.#plan(mayCut ? [full, { type: 'cut', from: source, to: host, both: true, forMs }] : [full]);
   }
 
-  #takeAway({ name: host, loop }: ObservedHost): void {
+  /** Starts an outage of the host, unless it already has one or no majority would remain. */
+  #startOutage({ name: host, loop }: ObservedHost): void {
     const nowMs = this.#nowMs();
     const away = [...this.#backMs].flatMap(([name, backMs]) => (backMs > nowMs ? [name] : []));
     if (away.includes(host) || 2 * (away.length + 1) >= [...(loop?.state.hosts() ?? [])].length) return;
     const forMs = this.#between(AWAY_MS);
     this.#backMs.set(host, nowMs + forMs);
     this.#nextOutageMs = nowMs + OUTAGE_APART_MS;
-    // After all but the first of these, the guests continue to write until the lease ends.
+    // With every fault except `power`, the guests continue to write until the lease ends.
     this.#plan([
       { type: 'power', host, downMs: forMs },
       { type: 'crash', host, downMs: forMs },

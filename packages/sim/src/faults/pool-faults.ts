@@ -1,12 +1,14 @@
-/** Faults of pools at the worst moments: while a host has images to remove, or gets replicas. */
+/** Injects pool faults at the worst moments: while a host has images to remove, or is receiving replicas. */
 import type { Random } from '@n3x/core/base/random';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
 import type { ObservedHost } from '../world/observer.ts';
 import type { Fault } from './fault.ts';
 
-/** Least and most time in ms of a fault. Many outlast the time after which a replica host is replaced. */
+/**
+ * Minimum and maximum duration of a fault in ms. Many faults outlast the time after which a replica host is replaced.
+ */
 const LASTING_MS = [6_000, 30_000] as const;
-/** Least time in ms from the start of a fault to one that follows a fetch. */
+/** Minimum time in ms from the start of one fault to the next fault that a fetch triggers. */
 const APART_MS = 7_000;
 
 /** Decides when a pool fails or is full. */
@@ -23,16 +25,22 @@ export class PoolFaults {
     this.#later = later;
   }
 
-  /** This host has fetched a snapshot, and may be unable to hold the next ones. */
+  /**
+   * Called when this host has fetched a snapshot. May break or fill its pool, so that it cannot store the next
+   * snapshots.
+   */
   fetched({ name }: ObservedHost): void {
     this.#plan(this.#random.below(2) === 0 ? 'broken-pool' : 'full-driver', name);
   }
 
-  /** This host has copied a volume. The source will soon have to remove the old image. */
+  /**
+   * Called when this host has copied a volume. Breaks the pool of the source host, which will soon have to remove the
+   * old image.
+   */
   copied({ loop }: ObservedHost, uid: string): void {
     const source = loop && volumeOf(loop.state, uid)?.volume.place?.host;
     if (source === undefined) return;
-    // Few moves get this far, so each gets its fault.
+    // Few moves get this far, so skip the minimum interval and give each move a fault.
     this.#nextMs = 0;
     this.#plan('broken-pool', source);
   }

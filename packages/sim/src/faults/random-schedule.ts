@@ -1,6 +1,6 @@
 /**
- * Draws schedules from a profile. Every fault lasts for a while, so that the cluster has time to react. A crashed or
- * stalled host always returns, so the faults never exceed what Raft can handle.
+ * Generates random fault schedules from a profile. Every fault lasts for a while, so that the cluster has time to
+ * react. A crashed or stalled host always returns, so the faults never exceed what Raft can handle.
  */
 
 import type { Random } from '@n3x/core/base/random';
@@ -11,12 +11,16 @@ import { oneByOne } from './one-by-one.ts';
 /** Minimum and maximum duration of a fault in ms. */
 const LASTS_MS = [300, 8_000] as const;
 const MINUTE_MS = 60_000;
-/** Part of a run in which the first hosts are upgraded, and maximum time in ms that one of them is down for it. */
+/**
+ * Fraction of a run during which the initial hosts are upgraded, and the maximum downtime of a host for its upgrade, in
+ * ms.
+ */
 const UPGRADING_SHARE = 0.7;
 const UPGRADE_MS_MAX = 8_000;
 /** How many of ten faults on one host hit the leader. */
 const AT_LEADER = 3;
 
+/** The inputs for drawing a random fault. */
 interface Draw {
   readonly random: Random;
   readonly names: readonly string[];
@@ -24,14 +28,14 @@ interface Draw {
   readonly lastsMs: readonly [number, number];
 }
 
-function lasting({ random, lastsMs }: Draw): number {
+function drawDuration({ random, lastsMs }: Draw): number {
   // Short durations are more frequent.
   const [from, to] = lastsMs;
   const share = (random.below(1_000) * random.below(1_000)) / 1_000_000;
   return Math.round(from + (to - from) * share);
 }
 
-function someone({ random, names }: Draw): string {
+function drawHost({ random, names }: Draw): string {
   return random.below(10) < AT_LEADER ? 'leader' : (names[random.below(names.length)] ?? 'leader');
 }
 
@@ -50,73 +54,82 @@ function anyOf<T>({ random }: Draw, choices: readonly [T, ...T[]]): T {
   return choices[random.below(choices.length)] ?? choices[0];
 }
 
-/** A path between two hosts. */
-function way(draw: Draw, both: boolean): FaultLink {
+/** Draws a link between two random hosts. */
+function drawLink(draw: Draw, both: boolean): FaultLink {
   const [from = 'leader', to = 'leader'] = shuffled(draw);
   return { from, to, both };
 }
 
-/** One fault of each kind. */
+/** For each kind of fault, a function that draws one. */
 const KINDS: Readonly<Record<keyof FaultRates, (draw: Draw) => Fault>> = {
-  crash: (draw) => ({ type: 'crash', host: someone(draw), downMs: lasting(draw) }),
-  stop: (draw) => ({ type: 'stop', host: someone(draw), downMs: lasting(draw) }),
+  crash: (draw) => ({ type: 'crash', host: drawHost(draw), downMs: drawDuration(draw) }),
+  stop: (draw) => ({ type: 'stop', host: drawHost(draw), downMs: drawDuration(draw) }),
   shutdown: (draw) => ({
     type: 'shutdown',
-    host: draw.random.below(4) === 0 ? 'all' : someone(draw),
-    downMs: lasting(draw),
+    host: draw.random.below(4) === 0 ? 'all' : drawHost(draw),
+    downMs: drawDuration(draw),
   }),
-  smallPackets: (draw) => ({ type: 'small-packets', host: someone(draw), forMs: lasting(draw) }),
-  brokenSwitch: (draw) => ({ type: 'broken-switch', host: someone(draw), forMs: lasting(draw) }),
-  power: (draw) => ({ type: 'power', host: someone(draw), downMs: lasting(draw) }),
-  blackout: (draw) => ({ type: 'power', host: 'all', downMs: lasting(draw) }),
-  stall: (draw) => ({ type: 'stall', host: someone(draw), forMs: lasting(draw) }),
-  slowDisk: (draw) => ({ type: 'slow-disk', host: someone(draw), forMs: lasting(draw) }),
-  stuckDisk: (draw) => ({ type: 'stuck-disk', host: someone(draw), forMs: lasting(draw) }),
-  fullDisk: (draw) => ({ type: 'full-disk', host: someone(draw), forMs: lasting(draw) }),
-  brokenDisk: (draw) => ({ type: 'broken-disk', host: someone(draw), forMs: lasting(draw) }),
-  rot: (draw) => ({ type: 'rot', host: someone(draw) }),
-  wipe: (draw) => ({ type: 'wipe', host: someone(draw) }),
+  smallPackets: (draw) => ({ type: 'small-packets', host: drawHost(draw), forMs: drawDuration(draw) }),
+  brokenSwitch: (draw) => ({ type: 'broken-switch', host: drawHost(draw), forMs: drawDuration(draw) }),
+  power: (draw) => ({ type: 'power', host: drawHost(draw), downMs: drawDuration(draw) }),
+  blackout: (draw) => ({ type: 'power', host: 'all', downMs: drawDuration(draw) }),
+  stall: (draw) => ({ type: 'stall', host: drawHost(draw), forMs: drawDuration(draw) }),
+  slowDisk: (draw) => ({ type: 'slow-disk', host: drawHost(draw), forMs: drawDuration(draw) }),
+  stuckDisk: (draw) => ({ type: 'stuck-disk', host: drawHost(draw), forMs: drawDuration(draw) }),
+  fullDisk: (draw) => ({ type: 'full-disk', host: drawHost(draw), forMs: drawDuration(draw) }),
+  brokenDisk: (draw) => ({ type: 'broken-disk', host: drawHost(draw), forMs: drawDuration(draw) }),
+  rot: (draw) => ({ type: 'rot', host: drawHost(draw) }),
+  wipe: (draw) => ({ type: 'wipe', host: drawHost(draw) }),
   join: () => ({ type: 'join' }),
-  upgrade: (draw) => ({ type: 'upgrade', host: someone(draw) }),
-  downgrade: (draw) => ({ type: 'downgrade', host: someone(draw) }),
+  upgrade: (draw) => ({ type: 'upgrade', host: drawHost(draw) }),
+  downgrade: (draw) => ({ type: 'downgrade', host: drawHost(draw) }),
   driver: (draw) => ({
     type: anyOf(draw, ['slow-driver', 'failing-driver', 'hanging-driver']),
-    host: someone(draw),
-    forMs: 2 * lasting(draw),
+    host: drawHost(draw),
+    forMs: 2 * drawDuration(draw),
   }),
-  fullDriver: (draw) => ({ type: 'full-driver', host: someone(draw), forMs: lasting(draw) }),
+  fullDriver: (draw) => ({ type: 'full-driver', host: drawHost(draw), forMs: drawDuration(draw) }),
   drift: (draw) => ({
     type: 'drift',
-    host: someone(draw),
+    host: drawHost(draw),
     ppm: draw.random.below(2 * draw.driftPpm + 1) - draw.driftPpm,
   }),
-  jump: (draw) => ({ type: 'jump', host: someone(draw), byMs: draw.random.below(7_200_001) - 3_600_000 }),
+  jump: (draw) => ({ type: 'jump', host: drawHost(draw), byMs: draw.random.below(7_200_001) - 3_600_000 }),
   partition: (draw) => {
     const names = shuffled(draw);
     const at = 1 + draw.random.below(Math.max(1, names.length - 1));
     const groups = [names.slice(0, at), names.slice(at)].filter((group) => group.length > 0);
-    return { type: 'partition', groups, forMs: lasting(draw) };
+    return { type: 'partition', groups, forMs: drawDuration(draw) };
   },
-  isolate: (draw) => ({ type: anyOf(draw, ['isolate', 'deaf', 'mute']), host: someone(draw), forMs: lasting(draw) }),
-  cut: (draw) => ({ type: 'cut', ...way(draw, draw.random.below(2) === 0), forMs: lasting(draw) }),
+  isolate: (draw) => ({
+    type: anyOf(draw, ['isolate', 'deaf', 'mute']),
+    host: drawHost(draw),
+    forMs: drawDuration(draw),
+  }),
+  cut: (draw) => ({ type: 'cut', ...drawLink(draw, draw.random.below(2) === 0), forMs: drawDuration(draw) }),
   flap: (draw) => ({
     type: 'flap',
-    ...way(draw, draw.random.below(2) === 0),
+    ...drawLink(draw, draw.random.below(2) === 0),
     everyMs: 50 + draw.random.below(1_000),
-    forMs: 2 * lasting(draw),
+    forMs: 2 * drawDuration(draw),
   }),
-  slowLink: (draw) => ({ type: 'slow-link', ...way(draw, true), by: 2 + draw.random.below(99), forMs: lasting(draw) }),
+  slowLink: (draw) => ({
+    type: 'slow-link',
+    ...drawLink(draw, true),
+    by: 2 + draw.random.below(99),
+    forMs: drawDuration(draw),
+  }),
   misbehave: (draw) => ({
     type: 'misbehave',
-    host: someone(draw),
+    host: drawHost(draw),
     how: anyOf(draw, MISBEHAVIOURS),
-    forMs: lasting(draw),
+    forMs: drawDuration(draw),
   }),
 };
 
 /**
- * Upgrades each host once, in random order, early enough that the last part of the run has only new builds. Every other
- * daemon is stopped in an orderly way and gets its new build while it is down. The others are replaced abruptly.
+ * Upgrades each host once, in random order, early enough that the last part of the run has only new builds. Every
+ * second daemon is stopped gracefully and gets its new build while it is down. The others are replaced abruptly.
  */
 function upgradeAll(random: Random, names: readonly string[], durationMs: number): TimedFault[] {
   const everyMs = Math.floor((durationMs * UPGRADING_SHARE) / Math.max(1, names.length));

@@ -1,6 +1,6 @@
 /**
- * What work costs a host, in ms of one core of a 2.0 GHz Xeon. `docs/internals/decisions/overload.md` says from which measurements
- * each figure comes.
+ * The CPU time that each kind of work costs a simulated host, in ms of one core of a 2.0 GHz Xeon.
+ * `docs/internals/decisions/overload.md` names the measurement behind each value.
  */
 export const COSTS = {
   /** A new connection with its streams, on each side. */

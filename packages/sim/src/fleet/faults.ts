@@ -1,4 +1,4 @@
-/** The faults that overload a fleet. */
+/** Defines the faults that overload a fleet: a simulated cluster of three servers and many agents. */
 import { assert } from '@n3x/core/base/assert';
 import type { Fleet } from './fleet.ts';
 import type { FleetHost } from './host.ts';
@@ -21,6 +21,7 @@ function leaderOf({ leader }: Fleet): FleetHost {
   return leader;
 }
 
+/** Stalls the processors of half of the agents for 5 to 20 s. Returns those agents. */
 function pause(fleet: Fleet): readonly FleetHost[] {
   const paused = fleet.agents.filter(({ id }) => id % 2 === 1);
   const ms = between(fleet, 5_000, 20_000);
@@ -29,11 +30,16 @@ function pause(fleet: Fleet): readonly FleetHost[] {
   return paused;
 }
 
-function narrowed(fleet: Fleet): Fleet {
+/** Limits the link of every agent to 40 kbit/s. */
+function narrowLinks(fleet: Fleet): Fleet {
   for (const { id } of fleet.agents) fleet.network.narrow.add(id);
   return fleet;
 }
 
+/**
+ * Keeps many writes in flight for 20 s. Every `largeEvery`th write is large, and `vms` limits how many different VMs
+ * are written to.
+ */
 function burst(
   fleet: Fleet,
   { largeEvery = BURST.largeEvery, vms = Number.POSITIVE_INFINITY } = {},
@@ -92,11 +98,11 @@ export const FLEET_FAULTS: Readonly<Record<string, FleetFault>> = {
   },
   'narrow-pause': {
     summary: 'like pause, while all agents have 40 kbit/s',
-    inflict: (fleet) => pause(narrowed(fleet)),
+    inflict: (fleet) => pause(narrowLinks(fleet)),
   },
   'narrow-burst': {
     summary: 'like burst with small writes, while all agents have 40 kbit/s',
-    inflict: (fleet) => burst(narrowed(fleet), { largeEvery: Number.POSITIVE_INFINITY }),
+    inflict: (fleet) => burst(narrowLinks(fleet), { largeEvery: Number.POSITIVE_INFINITY }),
   },
   'missed-burst': {
     summary: 'the agents on thin links stand still during a burst of large writes to one VM',

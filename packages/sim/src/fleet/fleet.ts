@@ -1,6 +1,7 @@
 /**
- * Three servers and up to a thousand agents in virtual time, whose work takes time on their processors. Each agent has a VM
- * that needs its lease. The checkers of the other simulations would be too slow for so many hosts.
+ * Simulates a fleet: three servers and up to a thousand agents in virtual time, whose work takes time on their
+ * processors. Each agent has a VM that needs the agent's lease. The checkers of the other simulations would be too slow
+ * for so many hosts.
  */
 import { assert } from '@n3x/core/base/assert';
 import { type Random, SeededRandom } from '@n3x/core/base/random';
@@ -38,7 +39,10 @@ export interface FleetOptions {
   readonly oneMachine?: boolean | undefined;
 }
 
-/** Hosts dial only agents that have an address. The agents in the benchmarks have none. */
+/**
+ * Builds the initial cluster state, with one VM on each agent. Hosts dial only agents that have an address, and the
+ * agents in the benchmarks have none.
+ */
 function firstState(
   ids: readonly NodeId[],
   haveAddresses: boolean,
@@ -79,7 +83,7 @@ export class Fleet {
     this.random = new SeededRandom(seed);
     const ids = Array.from({ length: hosts }, (_, at) => at + 1);
     const { state, stored } = firstState(ids, !oneMachine);
-    // No disk keeps a record.
+    // The simulated disks do not store state records, so encoding is skipped.
     const codec = Object.assign(new SharedCodec(), { encode: () => NOTHING });
     const cores: Cores | undefined = oneMachine ? { count: 2, threads: [] } : undefined;
     const shared = cores && [new Processor(time, cores), new Processor(time, cores)];
@@ -96,7 +100,7 @@ export class Fleet {
         processor: isServer ? new Processor(time, cores) : (shared?.[id % 2] ?? new Processor(time)),
         random: this.random.fork(`host ${id}`),
         commandDone: (number) => this.#answered(number),
-        onLease: (known) => this.#leased(id, known),
+        onLease: (known) => this.#checkInformed(id, known),
         onGuest: (uid, executes) => this.#guestChanged(id, uid, executes),
       });
       for (const vm of state.vmsOnHost(id)) host.keep(vm);
@@ -107,7 +111,7 @@ export class Fleet {
     this.agents = all.slice(SERVERS.length);
   }
 
-  /** The running server with the highest term that takes itself for the leader. */
+  /** The running server with the highest term among those that consider themselves leader. */
   get leader(): FleetHost | undefined {
     const termOf = ({ loop }: FleetHost): number => loop?.status.term ?? 0;
     const leaders = this.servers.filter(({ loop }) => loop?.status.role === 'leader');
@@ -146,7 +150,11 @@ export class Fleet {
     done?.();
   }
 
-  #leased(hostId: NodeId, known: ClusterState): void {
+  /**
+   * Checks that a host that has just regained its lease knows about every VM that it has lost. `known` is the host's
+   * own state.
+   */
+  #checkInformed(hostId: NodeId, known: ClusterState): void {
     const newest = this.servers.some(({ loop }) => loop !== undefined) ? this.state : known;
     const lost = [...known.vmsOnHost(hostId)].find(({ name }) => newest.vm(name)?.assignment?.hostId !== hostId);
     if (lost !== undefined)

@@ -1,4 +1,7 @@
-/** One host of a fleet: its real loop, its guests and its watchdog. Its disk never fails. */
+/**
+ * Simulates one host of a fleet (a large cluster in virtual time), with the real host loop, guests and a fencing
+ * watchdog. Its disk never fails.
+ */
 import { assert } from '@n3x/core/base/assert';
 import type { Random } from '@n3x/core/base/random';
 import { HostLoop } from '@n3x/core/loop/host-loop';
@@ -43,6 +46,7 @@ const GUESTS: DriverProfile = {
 export interface HostParts {
   readonly id: NodeId;
   readonly isServer: boolean;
+  /** CPU time in ms for applying a batch of entries, and for each entry in it. */
   readonly applying: { readonly batch: number; readonly entry: number };
   readonly time: Timeline;
   readonly network: FleetNetwork<FleetTransport>;
@@ -51,7 +55,7 @@ export interface HostParts {
   readonly codec: StateCodec;
   readonly stored: StoredState;
   readonly commandDone: Ports['client']['commandDone'];
-  /** It has got a lease after a time without one, and has this state. */
+  /** Called with the host's state when the host gets a lease after a time without one. */
   onLease(state: ClusterState): void;
   /** A guest begins or ceases to execute here. */
   onGuest(uid: string, executes: boolean): void;
@@ -65,18 +69,19 @@ interface Daemon {
 
 export class FleetHost {
   readonly lease = new LeaseWatch();
-  /** Handshakes that it has begun for others. */
+  /** Number of handshakes that this host has begun for peers that dialled it. */
   handshakes = 0;
   readonly #parts: HostParts;
   readonly #driver: SimulatedDriver;
   readonly #fence: SimulatedFence;
-  /** Only a server keeps its log, because only servers start again. They replay all of it. */
+  /** Only a server keeps its log, because only servers restart. They replay the whole log. */
   #stored: StoredState;
   #daemon: Daemon | undefined;
   #runs = 0;
-  /** The state that the host has paid for, and the ticks since the last pass of its controllers. */
-  #paid = { index: 0, hostsVersion: 0 };
-  #passed = { index: 0, ticks: 0 };
+  /** The position in the log up to which the CPU cost of applying has been charged. */
+  #charged = { index: 0, hostsVersion: 0 };
+  /** The index at the last pass of the controllers, and the ticks since that pass. */
+  #lastPass = { index: 0, ticks: 0 };
   #isWakeDue = false;
 
   constructor(parts: HostParts) {
@@ -89,8 +94,8 @@ export class FleetHost {
       onFrozen: (uid, isFrozen) => onGuest(uid, !isFrozen),
       mayStart: () => this.#fence.holds,
     });
-    const goesOff = (lateMs: number): boolean => this.#driver.fence(lateMs);
-    this.#fence = new SimulatedFence(time, new HostClock(time, 0, 0), random.fork('fence'), 0, goesOff);
+    const onFire = (lateMs: number): boolean => this.#driver.fence(lateMs);
+    this.#fence = new SimulatedFence(time, new HostClock(time, 0, 0), random.fork('fence'), 0, onFire);
   }
 
   get id(): NodeId {
@@ -106,7 +111,10 @@ export class FleetHost {
     return this.#daemon?.loop;
   }
 
-  /** Gives the host the frozen guest of a VM, before its daemon starts. A first build would cost each host thousands of entries. */
+  /**
+   * Gives the host the frozen guest of a VM, before its daemon starts. This skips the first builds, for which each host
+   * would have to apply thousands of entries.
+   */
   keep({ name, uid, generation, assignment }: Vm): void {
     this.#driver.vms.set(name, {
       ...unstarted(name, uid, NOBODY),
@@ -157,7 +165,7 @@ export class FleetHost {
     const daemon = { loop: new HostLoop(options, ports, this.#stored, codec), transport };
     this.#daemon = daemon;
     // A real server has stored its state, and would not apply these entries again.
-    this.#paid = { index: this.#stored.hardState.commit, hostsVersion: daemon.loop.state.hostsVersion };
+    this.#charged = { index: this.#stored.hardState.commit, hostsVersion: daemon.loop.state.hostsVersion };
     const tick = (): void => {
       if (this.#daemon !== daemon) return;
       processor.after(tickMs, tick);
@@ -166,7 +174,7 @@ export class FleetHost {
     processor.after(1 + random.below(isServer ? tickMs : 1_400), tick);
   }
 
-  /** Kills the daemon. With `power`, the host goes off without a word. */
+  /** Kills the daemon. With `power`, the host also drops off the network, so its peers see no closed connections. */
   kill(kind: 'process' | 'power'): void {
     if (kind === 'power') this.#parts.network.cutOff.add(this.id);
     this.#daemon?.transport.kill();
@@ -194,9 +202,9 @@ export class FleetHost {
     const { state } = loop;
     this.#handle({ type: 'tick', nowMs: processor.nowMs, wallMs: Math.round(processor.nowMs) });
     if (this.#parts.isServer) processor.spend(COSTS.tick);
-    const isDue = state.index !== this.#passed.index || ++this.#passed.ticks >= DEFAULT_LOOP_OPTIONS.controlTicks;
+    const isDue = state.index !== this.#lastPass.index || ++this.#lastPass.ticks >= DEFAULT_LOOP_OPTIONS.controlTicks;
     if (!this.#parts.isServer || !isDue || loop.status.role !== 'leader') return;
-    this.#passed = { index: state.index, ticks: 0 };
+    this.#lastPass = { index: state.index, ticks: 0 };
     processor.spend(COSTS.pass * state.hostCount);
   }
 
@@ -206,11 +214,11 @@ export class FleetHost {
     const before = loop.state.index;
     loop.flush();
     const { index, hostsVersion, hostCount } = loop.state;
-    if (index > this.#paid.index) {
-      const hostsMs = hostsVersion === this.#paid.hostsVersion ? 0 : COSTS.hostsChanged * hostCount;
+    if (index > this.#charged.index) {
+      const hostsMs = hostsVersion === this.#charged.hostsVersion ? 0 : COSTS.hostsChanged * hostCount;
       const { batch, entry } = this.#parts.applying;
-      processor.spend(batch + entry * (index - this.#paid.index) + hostsMs);
-      this.#paid = { index, hostsVersion };
+      processor.spend(batch + entry * (index - this.#charged.index) + hostsMs);
+      this.#charged = { index, hostsVersion };
     }
     this.lease.applied(index, processor.nowMs);
     if (this.lease.sinceMs === processor.nowMs) this.#parts.onLease(loop.state);

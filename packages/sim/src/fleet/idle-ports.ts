@@ -1,4 +1,4 @@
-/** Ports for a loop whose host does nothing. */
+/** Provides ports that do nothing, for a host loop that needs no real host. */
 import type { Ports } from '@n3x/core/ports/ports';
 
 /** All that a loop needs, except for storage, transport and randomness. */

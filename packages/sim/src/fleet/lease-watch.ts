@@ -5,10 +5,10 @@ import type { PeerMessage } from '@n3x/core/wire/peer-message';
 /** Maximum number of renewals and grants that are remembered. */
 const KEPT = 64;
 
-/** A time for which a host has held its lease without a gap. */
+/** A period in which a host has held its lease without a gap. */
 interface Tenure {
   readonly sinceMs: number;
-  /** When the host has sent the last renewal that was granted. */
+  /** When the host sent the last renewal that was granted. */
   askedMs: number;
 }
 
@@ -50,8 +50,8 @@ export class LeaseWatch {
   }
 
   /**
-   * How many of the leases that the host has asked for and got from `fromMs` on have ended. A host that stood still may find
-   * the answer to an older renewal, which has almost run out.
+   * Counts the lapses: ended leases that the host requested and received at or after `fromMs`. The time of the request
+   * matters because a host that was stalled may receive a grant for an older renewal, which has almost run out.
    */
   lapses(fromMs: number, nowMs: number): number {
     const ended = this.untilMs < nowMs ? this.#tenures : this.#tenures.slice(0, -1);

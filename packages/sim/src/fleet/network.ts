@@ -1,8 +1,11 @@
-/** The links of a fleet. They keep the order of packets, and lose them only while a host is cut off. */
+/**
+ * Simulates the network of a fleet (a large cluster in virtual time). Links keep the order of packets, and lose them
+ * only while a host is cut off.
+ */
 import type { NodeId } from '@n3x/core/raft/types';
 import type { Timeline } from '../world/timeline.ts';
 
-/** The link of one host. Only what it receives takes time on it. */
+/** The link of one host. Its bandwidth limits only incoming traffic. */
 interface Uplink {
   readonly latencyMs: number;
   readonly bytesPerMs: number;
@@ -14,7 +17,7 @@ const LAN: Uplink = { latencyMs: 0.2, bytesPerMs: 125_000 };
 const THIN: Uplink = { latencyMs: 50, bytesPerMs: 32 };
 /** One agent's share of a link that all of them use, as with 1,000 agents and servers behind 40 Mbit/s. */
 const NARROW: Uplink = { latencyMs: 10, bytesPerMs: 5 };
-/** One of so many hosts has a thin link. */
+/** Every nth host has a thin link. */
 const THIN_EVERY = 25;
 
 /** Whether a host is at a remote site. */
@@ -43,7 +46,8 @@ export class FleetNetwork<Transport> {
     if (this.cutOff.has(from) || this.cutOff.has(to)) return;
     const uplink = this.#uplinkOf(to);
     let sentMs = atMs;
-    // The turns of different senders overlap, so a fast link must not put their packets into one order.
+    // Only slow links queue their packets. The turns of different senders overlap in virtual time, so a fast link must
+    // not force their packets into one order.
     if (uplink !== LAN) {
       sentMs = Math.max(atMs, this.#busyUntilMs.get(to) ?? 0) + (bytes * this.slowdown) / uplink.bytesPerMs;
       this.#busyUntilMs.set(to, sentMs);

@@ -1,4 +1,7 @@
-/** One thread in virtual time. It works in turns as Node does: first the timers, then the input, and then what they have deferred. */
+/**
+ * Simulates one thread in virtual time. Like Node's event loop, it works in turns: first timers, then input, then the
+ * jobs that these have deferred.
+ */
 import type { Timeline } from '../world/timeline.ts';
 
 type Job = () => void;
@@ -18,14 +21,15 @@ export class Processor {
   #timers: Job[] = [];
   #input: Job[] = [];
   #deferred = new Set<Job>();
-  /** The end of the work so far. During a turn, it is ahead of the world's time. */
+  /** The time when the work done so far ends. During a turn, it is ahead of the world's time. */
   #freeMs = 0;
   #stalledUntilMs = 0;
   #busyMs = 0;
+  /** Slowdown of the current turn because other threads share the cores. */
   #factor = 1;
   #isPlanned = false;
 
-  /** Without `cores`, it has its own core. */
+  /** Without `cores`, the thread has a core to itself. */
   constructor(time: Timeline, cores?: Cores) {
     this.#time = time;
     this.#cores = cores;
@@ -42,7 +46,7 @@ export class Processor {
     return this.nowMs - this.#busyMs;
   }
 
-  /** Call this from a job, for the work that it has done. */
+  /** Charges CPU time to the thread. Call this from a job, for the work that the job has done. */
   spend(ms: number): void {
     this.#freeMs += ms * this.#factor;
     this.#busyMs += ms * this.#factor;

@@ -1,4 +1,4 @@
-/** A NixOS system on which each action succeeds after a fixed time. */
+/** Simulates a host's NixOS system, on which each action succeeds after a fixed time. */
 import { sampleSystem } from '@n3x/core/machine/sample-rollout';
 import type { DriverInput } from '@n3x/core/ports/driver-input';
 import type { ObservedChange, ObservedSystem, SystemAction, SystemPort } from '@n3x/core/ports/system';
@@ -9,7 +9,8 @@ const OLD = sampleSystem('old');
 const NEW = sampleSystem('new');
 const PASSED = { ok: true, message: '' };
 
-function after(system: ObservedSystem, action: SystemAction): ObservedSystem {
+/** Returns the observed system after an action has succeeded. */
+function applyAction(system: ObservedSystem, action: SystemAction): ObservedSystem {
   const { change, ...rest } = system;
   const changed = (part: Partial<ObservedChange>) =>
     change === undefined ? system : { ...system, change: { ...change, ...part } };
@@ -40,7 +41,7 @@ function after(system: ObservedSystem, action: SystemAction): ObservedSystem {
   }
 }
 
-/** `tell` must pass its input to the loop only later. */
+/** Creates the system port. `tell` must deliver its input to the loop asynchronously. */
 export function timedSystem(
   tell: (input: DriverInput) => void,
   wait: (then: () => void, ms: number) => unknown,
@@ -49,7 +50,7 @@ export function timedSystem(
   let system: ObservedSystem = { running: OLD, next: OLD };
   tell({ type: 'systemObserved', system });
   const finish = (token: number, action: SystemAction): void => {
-    system = after(system, action);
+    system = applyAction(system, action);
     tell({ type: 'systemObserved', system });
     tell({ type: 'systemDone', token, outcome: { ok: true } });
   };

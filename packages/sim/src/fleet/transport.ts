@@ -1,6 +1,6 @@
 /**
- * The transport of one daemon in a fleet. It dials, pings and gives up as `packages/agent/src/transport` does, and all of
- * that takes time on the daemon's processor.
+ * Simulates the transport of one daemon in a fleet. It dials, pings and times out as `packages/agent/src/transport`
+ * does, and all of that takes time on the daemon's processor.
  */
 import { backoffDelay } from '@n3x/core/base/backoff';
 import type { Random } from '@n3x/core/base/random';
@@ -23,7 +23,7 @@ const TUNING = {
   checkMs: 1_000,
   deadMs: 5_000,
 };
-/** A link between an agent and its relay takes part in one of so many checks. */
+/** A link between an agent and its relay is pinged only in every nth check. */
 const SPARSE_CHECKS = 10;
 /** Round trips of a handshake after TCP's. The time limit begins again after each but the first. */
 const ROUND_TRIPS = 4;
@@ -33,7 +33,10 @@ const BACKLOG = 511;
 const PENDING_MAX = 64;
 /** The headers of a packet, and the size of one without a message. */
 const PACKET_BYTES = 90;
-/** Maximum size in bytes of a packet. So much data shows that the sender is alive. */
+/**
+ * Maximum size of a packet in bytes. While a message of this size is in transit, its data shows that the sender is
+ * alive.
+ */
 const BULK_BYTES = 16 * 1024;
 
 /** One attempt to connect. */
@@ -52,13 +55,13 @@ class End {
   readonly transport: FleetTransport;
   other: End = this;
   isOpen = true;
-  /** Whether the loop knows the stream. */
+  /** Whether the loop has been told about this connection. */
   isAnnounced = false;
   hasSent = false;
   answerDueMs: number | undefined;
-  /** The job that has written last. Its messages share a packet. */
+  /** The number of the last job that wrote to this end. Messages of one job share a packet. */
   job = 0;
-  /** Messages of {@link BULK_BYTES} or more that are on their way here. */
+  /** Number of messages of {@link BULK_BYTES} or more that are in transit to this end. */
   bulk = 0;
 
   constructor(transport: FleetTransport) {
@@ -73,7 +76,7 @@ export interface TransportParts {
   readonly processor: Processor;
   readonly random: Random;
   handle(input: LoopInput): void;
-  /** It has done its first part of a handshake for a peer that has dialled. */
+  /** Called when this transport begins a handshake for a peer that has dialled it. */
   onHandshake(): void;
 }
 
@@ -81,7 +84,9 @@ export interface TransportParts {
 export class FleetTransport implements TransportPort {
   readonly #parts: TransportParts;
   readonly #ends = new Map<NodeId, End>();
-  /** For each wanted peer without a connection: the present attempt, or the one before the present pause. */
+  /**
+   * For each wanted peer without a connection: the current attempt, which may still be waiting for its back-off to end.
+   */
   readonly #dials = new Map<NodeId, Dial>();
   readonly #backlog: Dial[] = [];
   #pending: Dial[] = [];
@@ -138,6 +143,7 @@ export class FleetTransport implements TransportPort {
     });
   }
 
+  /** Brings the connections and dials in line with the wanted peers. */
   readonly #relink = (): void => {
     if (!this.#isRunning) return;
     const { only, answers } = this.#dialling;
@@ -154,7 +160,10 @@ export class FleetTransport implements TransportPort {
     }
   };
 
-  /** Sends a packet to the process of a peer. If that has ended, `refused` runs here. */
+  /**
+   * Sends a packet to a peer's process, which then runs `job`. If that process has ended, `refused` runs on this
+   * transport instead.
+   */
   #send(to: FleetTransport, bytes: number, job: () => void, refused?: () => void): void {
     const { id, network, processor } = this.#parts;
     network.carry(id, to.#parts.id, processor.nowMs, PACKET_BYTES + bytes, () => {
@@ -199,6 +208,7 @@ export class FleetTransport implements TransportPort {
     });
   }
 
+  /** Fails the dial when its deadline passes. */
   #watch(dial: Dial): void {
     const leftMs = dial.dueMs - this.#parts.processor.nowMs;
     if (leftMs < 1) this.#failed(dial);
@@ -328,7 +338,10 @@ export class FleetTransport implements TransportPort {
     });
   }
 
-  /** `lateMs` is the time for which this host itself was late. */
+  /**
+   * Pings a connection, or aborts it if the last ping was not answered in time. `lateMs` is this host's own delay,
+   * which extends the deadline.
+   */
   #check(id: NodeId, end: End, lateMs: number): void {
     const { nowMs } = this.#parts.processor;
     if (end.answerDueMs !== undefined) {

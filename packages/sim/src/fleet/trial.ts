@@ -1,4 +1,6 @@
-/** Inflicts one fault on a fleet at rest, and checks that it recovers. */
+/**
+ * Runs a trial: it inflicts one fault on an idle fleet (a large simulated cluster), and checks that the fleet recovers.
+ */
 import type { RunResult } from '../run-types.ts';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
@@ -7,7 +9,10 @@ import { Fleet, type FleetOptions } from './fleet.ts';
 import type { FleetHost } from './host.ts';
 import type { LeaseWatch } from './lease-watch.ts';
 
-/** Time in ms after the end of a fault from which on every agent must hold its lease, and for how long that is checked. */
+/**
+ * Time in ms after the end of a fault by which every agent must hold its lease, and for how long the agent must then
+ * keep it.
+ */
 const RECOVERY_MS = 60_000;
 const KEPT_MS = 30_000;
 
@@ -45,6 +50,7 @@ function counts(fleet: Fleet) {
   };
 }
 
+/** Throws a violation of the rule `name` if `fails` is true for the lease of any host. */
 function check(name: string, hosts: readonly FleetHost[], fails: (lease: LeaseWatch) => boolean, what: string): void {
   const failed = hosts.filter(({ lease }) => fails(lease));
   const [first] = failed;

@@ -127,7 +127,7 @@ export function parseProfile(text: string, path: string): Profile {
     const [first, ...more] = describeIssues(parsed.error, profileFileSchema, data);
     const place = first === undefined || first.path === '' ? '' : `${first.path}: `;
     const others = more.length === 0 ? '' : ` (and ${more.length} more)`;
-    throw wrong(path, `${place}${first?.message ?? 'it is no profile'}${others}`);
+    throw invalidProfile(path, `${place}${first?.message ?? 'it is no profile'}${others}`);
   }
   return profileOf(parsed.data, path);
 }
@@ -135,34 +135,34 @@ export function parseProfile(text: string, path: string): Profile {
 function profileOf(file: z.infer<typeof profileFileSchema>, path: string): Profile {
   const { extends: from = 'calm', summary, links, disk, driver, faults, aims, agents, codec } = file;
   const base = PROFILES[from];
-  if (base === undefined) throw wrong(path, `unknown profile ${from}`);
+  if (base === undefined) throw invalidProfile(path, `unknown profile ${from}`);
   const { electionTicks, heartbeatTicks, driftPpm } = file;
   const made: Profile = {
     ...base,
     name: path,
     summary: summary ?? `${base.summary}, changed by ${path}`,
-    links: typeof links === 'string' ? LINK_PROFILES[links] : { ...base.links, ...given(links), name: path },
-    disk: { ...base.disk, ...given(disk) },
-    driver: { ...base.driver, ...given(driver) },
-    faults: { ...base.faults, ...given(faults) },
+    links: typeof links === 'string' ? LINK_PROFILES[links] : { ...base.links, ...definedFields(links), name: path },
+    disk: { ...base.disk, ...definedFields(disk) },
+    driver: { ...base.driver, ...definedFields(driver) },
+    faults: { ...base.faults, ...definedFields(faults) },
     driftPpm: driftPpm ?? base.driftPpm,
-    loop: { ...base.loop, ...given({ electionTicks, heartbeatTicks }) },
-    ...given({ agents, codec }),
+    loop: { ...base.loop, ...definedFields({ electionTicks, heartbeatTicks }) },
+    ...definedFields({ agents, codec }),
     ...(aims === undefined ? {} : { aims: { ...aims, append: aims.append ?? 0 } }),
   };
-  if (made.disk.minMs > made.disk.maxMs) throw wrong(path, 'disk: minMs is greater than maxMs');
+  if (made.disk.minMs > made.disk.maxMs) throw invalidProfile(path, 'disk: minMs is greater than maxMs');
   const { electionTicks: election = 10, heartbeatTicks: heartbeat = 1 } = made.loop ?? {};
-  if (heartbeat >= election) throw wrong(path, 'heartbeatTicks must be less than electionTicks');
+  if (heartbeat >= election) throw invalidProfile(path, 'heartbeatTicks must be less than electionTicks');
   return made;
 }
 
-/** The fields with a value. */
-function given<T extends object>(fields: T | undefined): { [K in keyof T]?: Exclude<T[K], undefined> } {
+/** Returns only the fields that are not undefined. */
+function definedFields<T extends object>(fields: T | undefined): { [K in keyof T]?: Exclude<T[K], undefined> } {
   const found = Object.entries(fields ?? {}).filter(([, value]) => value !== undefined);
   return Object.fromEntries(found) as { [K in keyof T]?: Exclude<T[K], undefined> };
 }
 
-function wrong(path: string, message: string): N3xError {
+function invalidProfile(path: string, message: string): N3xError {
   return new N3xError(ERROR_CODES.invalid, `${path}: ${message}`);
 }
 
@@ -170,7 +170,7 @@ function json(text: string, path: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    throw wrong(
+    throw invalidProfile(
       path,
       `it is not valid JSON: ${(error instanceof Error ? error.message : String(error)).split('\n')[0]}`,
     );
@@ -183,6 +183,6 @@ function toml(text: string, path: string): unknown {
   } catch (error) {
     if (!(error instanceof TomlError)) throw error;
     const what = (error.message.split('\n')[0] ?? '').replace(/^Invalid TOML document: /, '');
-    throw wrong(path, `line ${error.line}: it is not valid TOML: ${what}`);
+    throw invalidProfile(path, `line ${error.line}: it is not valid TOML: ${what}`);
   }
 }

@@ -1,4 +1,7 @@
-/** Profiles: the links, disks, clocks and drivers of a run, and the rate of each fault. */
+/**
+ * Defines the built-in profiles. A profile describes the environment of a simulated run: its links, disks, clocks and
+ * VM drivers, and the rate of each fault.
+ */
 import type { LoopOptions } from '@n3x/core/loop/options';
 import type { FormatRange } from '@n3x/core/machine/format-range';
 import type { AimedRates } from '../faults/aims.ts';
@@ -18,6 +21,7 @@ export interface FaultRates {
   readonly shutdown?: number;
   /** Large messages to one host are lost. */
   readonly smallPackets?: number;
+  /** The fencing watchdog accepts no new deadline. */
   readonly brokenSwitch?: number;
   readonly stall?: number;
   readonly partition?: number;
@@ -62,8 +66,8 @@ export interface Profile {
   /** Faults at critical moments. */
   readonly aims?: AimedRates;
   /**
-   * Command formats of the build that the first hosts have. Each of them is upgraded once. By default they have this
-   * build, and only `faults` upgrade them.
+   * The command formats of the older build that the initial hosts run. Each of these hosts is upgraded once. By
+   * default, hosts run the current build, and only `faults` upgrade them.
    */
   readonly upgradesFrom?: FormatRange;
   /** Additional hosts that follow without a vote. */
@@ -78,7 +82,7 @@ export interface Profile {
 
 /** A fast disk. */
 export const SSD: DiskLatency = { minMs: 0.05, maxMs: 2, slowPermille: 5, slowMs: 50 };
-const CARD: DiskLatency = { minMs: 2, maxMs: 20, slowPermille: 30, slowMs: 800 };
+const MEMORY_CARD: DiskLatency = { minMs: 2, maxMs: 20, slowPermille: 30, slowMs: 800 };
 
 /** A driver that never fails. */
 export const STEADY: DriverProfile = {
@@ -102,12 +106,15 @@ const CRASHING: DriverProfile = {
 };
 
 /**
- * A rate error in either direction with which one clock can be a tenth faster than another. Leases are designed for
- * this.
+ * The clock rate error, in either direction, at which one clock can be a tenth faster than another. Leases are designed
+ * to tolerate this error.
  */
 const LEASE_DRIFT_PPM = 47_000;
 
-/** Hosts that are away for longer than a lease, and that immediately build the VMs that they take over. */
+/**
+ * Shared settings of the profiles that test leases. Hosts are unavailable for longer than a lease, and builds after a
+ * failover finish almost immediately.
+ */
 const LEASED = {
   links: {
     ...LINK_PROFILES.default,
@@ -154,7 +161,7 @@ export const PROFILES: Readonly<Record<string, Profile>> = {
     name: 'constrained',
     summary: 'small sites over consumer uplinks, with memory cards as disks',
     links: LINK_PROFILES.constrained,
-    disk: CARD,
+    disk: MEMORY_CARD,
     driver: SHAKY,
     driftPpm: 500,
     faults: { crash: 2, power: 2, stall: 1, partition: 3, cut: 2, slowDisk: 1, jump: 0.5 },
@@ -172,7 +179,7 @@ export const PROFILES: Readonly<Record<string, Profile>> = {
     name: 'satellite',
     summary: 'sites over a geostationary satellite, with matching timeouts; some crashes',
     links: LINK_PROFILES.satellite,
-    disk: CARD,
+    disk: MEMORY_CARD,
     driver: STEADY,
     driftPpm: 200,
     loop: { electionTicks: 60, heartbeatTicks: 6 },
@@ -191,7 +198,7 @@ export const PROFILES: Readonly<Record<string, Profile>> = {
     name: 'disk',
     summary: 'slow, stuck and full disks, and power cuts that lose unsynced writes',
     links: LINK_PROFILES.default,
-    disk: CARD,
+    disk: MEMORY_CARD,
     driver: STEADY,
     driftPpm: 200,
     aims: { vote: 50, acknowledgement: 1 },
@@ -266,7 +273,7 @@ export const PROFILES: Readonly<Record<string, Profile>> = {
     name: 'sleepers',
     summary: 'leaders that sleep during the next election and wake up cut off',
     links: LINK_PROFILES.default,
-    disk: CARD,
+    disk: MEMORY_CARD,
     driver: STEADY,
     driftPpm: 200,
     aims: { vote: 5, acknowledgement: 1, append: 4, sleep: 600 },
@@ -276,7 +283,7 @@ export const PROFILES: Readonly<Record<string, Profile>> = {
     name: 'lease-reads',
     summary:
       'reads by lease; clock rates that differ by a tenth, and leaders that sleep or are cut off while others lead',
-    // Sometimes a link stands still, so that one host hears of a new leader later than the others.
+    // A link sometimes stalls, so that one host hears of a new leader later than the others.
     links: {
       ...LINK_PROFILES.default,
       name: 'lease-reads',

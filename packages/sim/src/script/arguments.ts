@@ -1,7 +1,10 @@
 /** Reads the arguments of a directive by type. Refuses unread ones, so that a misspelt key never passes unnoticed. */
 import { type Directive, ScriptError } from './datadriven.ts';
 
-/** The arguments of one directive. Every reader consumes its argument. Call `done` last. */
+/**
+ * The arguments of one directive (a command in a Raft test script). Each method consumes the argument that it returns.
+ * Call `done` last.
+ */
 export class Arguments {
   readonly #directive: Directive;
   readonly #unread: Set<number>;

@@ -1,6 +1,6 @@
 /**
- * The text format of a scripted scenario. A block is a directive line, optional input, a line `----`, and the expected
- * output up to a blank line. Lines with `#` tell the story. The code is pure: texts in, texts out.
+ * Parses and runs data-driven test scripts. A script consists of blocks: a directive line, optional input, a line
+ * `----`, and the expected output up to a blank line. Lines that start with `#` are comments. This file does no I/O.
  */
 
 /** One argument: `key`, `key=value`, or `key=(a,b)`. A bare word is a key without values. */

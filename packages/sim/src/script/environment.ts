@@ -1,6 +1,6 @@
 /**
- * The world of a script: nodes, one queue of messages in flight, and the operations on them. Each method implements a
- * command. Tests may also call them directly.
+ * Holds the world of a Raft test script: the nodes, one queue of messages in flight, and the operations on them. Each
+ * method implements a command. Tests may also call them directly.
  */
 import { describeEntries, describeEvent, describeMessage, describeReady, describeRole } from '@n3x/core/raft/describe';
 import { eventLevel } from '@n3x/core/raft/events';
@@ -18,7 +18,10 @@ import {
 import { Output } from './output.ts';
 import { type NodeOptions, ScriptedNode, type StatePoint } from './scripted-node.ts';
 
-/** Maximum number of passes of `stabilize`. More mean an endless exchange; no correct one comes near this. */
+/**
+ * Maximum number of passes of `stabilize`. More passes mean an endless exchange of messages. A correct exchange stays
+ * far below this limit.
+ */
 const MAX_PASSES = 200;
 
 /** Nodes to deliver messages to, or whose messages to drop. */
@@ -137,7 +140,8 @@ export class Environment {
     for (const { id, drop } of recipients) {
       for (const message of this.#takeMessages(id, drop, type)) {
         count++;
-        const lost = drop || (!isLocal(message) && (this.#cut(message) || this.#nodes[id - 1]?.raw === undefined));
+        const lost =
+          drop || (!isLocal(message) && (this.#isPartitioned(message) || this.#nodes[id - 1]?.raw === undefined));
         this.output.print(`${lost ? 'dropped: ' : ''}${describeMessage(message)}`);
         if (lost) continue;
         this.#step(message);
@@ -164,7 +168,7 @@ export class Environment {
 
   /**
    * Does everything that node `id` may do on its own: handles its Readys, steps its messages to itself, applies
-   * entries, and completes writes at the front of its queue that promise nothing. With `writes`, completes all writes.
+   * entries, and completes the leading writes of its queue that need no sync. With `writes`, completes all writes.
    */
   flush(id: NodeId, writes: boolean): void {
     for (let pass = 0; this.#flushPass(id, writes); pass++) {
@@ -177,7 +181,7 @@ export class Environment {
     const append = node.appendWork[0];
     const own = this.#messages.find((message) => message.to === id && isLocal(message));
     if (own !== undefined) this.deliverOne(own, { keep: false, lost: false });
-    else if (append !== undefined && promisesNothing(append, node)) this.processAppend(id);
+    else if (append !== undefined && needsNoSync(append, node)) this.processAppend(id);
     else if (node.applyWork.length > 0) this.processApply(id);
     else if (this.raw(id).hasReady()) this.processReady(id);
     else if (append !== undefined && writes) this.processAppend(id);
@@ -193,7 +197,7 @@ export class Environment {
     return taken;
   }
 
-  #cut(message: Message): boolean {
+  #isPartitioned(message: Message): boolean {
     return this.#sides.get(message.from) !== this.#sides.get(message.to);
   }
 
@@ -278,7 +282,7 @@ export class Environment {
     node.start();
   }
 
-  /** Separates the nodes into groups. Nodes in no group form another one. */
+  /** Separates the nodes into groups. The nodes that are not listed form one further group. */
   partition(groups: readonly (readonly NodeId[])[]): void {
     this.#sides = new Map(groups.flatMap((ids, side) => ids.map((id) => [id, side] as const)));
   }
@@ -290,7 +294,7 @@ export class Environment {
 }
 
 /** Whether a write contains nothing new that must survive: no entries, and an unchanged term and vote. */
-function promisesNothing({ entries, snapshot, hardState }: MsgStorageAppend, { storage }: ScriptedNode): boolean {
+function needsNoSync({ entries, snapshot, hardState }: MsgStorageAppend, { storage }: ScriptedNode): boolean {
   const { term, vote } = storage.initialState().hardState;
   const same = hardState === undefined || (hardState.term === term && hardState.vote === vote);
   return entries.length === 0 && snapshot === undefined && same;

@@ -20,7 +20,7 @@ export interface StatePoint extends SnapshotMeta {
   readonly content: string;
 }
 
-/** Options from `add-nodes`. The others differ for each node. */
+/** The Raft options that `add-nodes` sets. The omitted options differ for each node. */
 export type NodeOptions = Omit<RaftOptions, 'id' | 'storage' | 'random' | 'applied' | 'onEvent'>;
 
 /** A storage whose newest snapshot is the newest state of the state machine. */
@@ -67,7 +67,7 @@ export class ScriptedNode {
     this.#contents = contents;
     this.#onEvent = onEvent;
     this.storage = new HistoryStorage(base, () => this.newest());
-    if (base.index > 0) this.#agree(base);
+    if (base.index > 0) this.#checkAgreement(base);
     this.start();
   }
 
@@ -122,7 +122,7 @@ export class ScriptedNode {
           : before.confState;
       const data = entry.type === 'normal' ? entry.data : entry.change.context;
       const point = { index: entry.index, term: entry.term, confState, content: before.content + DECODER.decode(data) };
-      this.#agree(point);
+      this.#checkAgreement(point);
       this.#history.push(point);
     }
   }
@@ -135,7 +135,8 @@ export class ScriptedNode {
     this.#history = this.#history.slice(kept);
   }
 
-  #agree(point: StatePoint): void {
+  /** Records the content of the state machine at an index. Throws if a different content was recorded there before. */
+  #checkAgreement(point: StatePoint): void {
     const known = this.#contents.get(point.index);
     if (known !== undefined && known !== point.content) {
       throw new Error(`state machines differ at ${point.index}: '${known}' and, at ${this.id}, '${point.content}'`);

@@ -1,5 +1,6 @@
 /**
- * The reductions of a failing run. Each one proposes smaller candidates and keeps those still failing.
+ * Defines the reductions, which are strategies for shrinking a failing run. Each reduction tries smaller candidates and
+ * keeps those that still fail.
  */
 import { CALM_PARTS, type FixedRequest } from '../commands/run-options.ts';
 import type { TimedFault } from '../faults/fault.ts';
@@ -16,7 +17,10 @@ export interface ShrinkableRequest extends FixedRequest {
 /** The input of a reduction: the smallest run known to fail, and a test for smaller ones. */
 export interface Reducible {
   readonly request: ShrinkableRequest;
-  /** Time in ms from the end of the setup to the violation. Undefined when it was found during the final rest. */
+  /**
+   * Time in ms from the end of the setup to the violation. Undefined when the violation was found after the load and
+   * the faults had ended.
+   */
   readonly violatedAfterMs: number | undefined;
   /** Runs `request` with `change`. If it fails in the same way, it becomes the new `request`. */
   fails(change: Partial<ShrinkableRequest>): boolean;
@@ -36,7 +40,7 @@ const SHORTEST_MS = 10;
 const HALVINGS = 12;
 
 /** Removes everything after the violation. */
-const afterwards: Reduction = {
+const afterViolation: Reduction = {
   name: 'after the violation',
   size: ({ durationMs }) => durationMs,
   reduce: (run) => {
@@ -77,7 +81,7 @@ const operations: Reduction = {
 };
 
 /** Removes loss, delays, duplicates and reordering, slow disks, failing builds, and clock drift. */
-const trouble: Reduction = {
+const backgroundTrouble: Reduction = {
   name: 'parts with trouble',
   size: ({ profile, calm = [] }) => (profile === 'calm' ? 0 : CALM_PARTS.length - calm.length),
   reduce: (run) => {
@@ -120,7 +124,7 @@ function halve(from: number, least: number, fails: (value: number) => boolean): 
   }
 }
 
-/** Rounds to two digits, for readability. */
+/** Rounds down to two significant digits, for readability. */
 function round(value: number): number {
   const unit = 10 ** Math.max(0, Math.floor(Math.log10(Math.max(1, value))) - 1);
   return Math.floor(value / unit) * unit;
@@ -155,7 +159,7 @@ function withLength({ atMs, fault }: TimedFault, ms: number): TimedFault {
   return 'downMs' in fault ? { atMs, fault: { ...fault, downMs: ms } } : { atMs, fault };
 }
 
-/** Removes idle time before the first event and between events, by moving later events forward. */
+/** Removes idle time before the first event and between events, by making the following events happen earlier. */
 const waiting: Reduction = {
   name: 'ms until the last fault or operation',
   size: (request) => Math.max(0, ...timesOf(request)),
@@ -167,7 +171,7 @@ const waiting: Reduction = {
       const begin = times[at] ?? 0;
       const gap = begin - (times[at - 1] ?? 0);
       if (gap < SHORTEST_MS) continue;
-      const moved = (left: number): boolean => run.fails(movedUp(run.request, begin, gap - left));
+      const moved = (left: number): boolean => run.fails(shiftEarlier(run.request, begin, gap - left));
       if (!moved(0)) halve(gap, 0, moved);
     }
   },
@@ -180,7 +184,12 @@ function timesOf({ faults, operations }: ShrinkableRequest): readonly number[] {
   return [...faults, ...operations].map(({ atMs }) => atMs).sort((a, b) => a - b);
 }
 
-function movedUp({ faults, operations }: ShrinkableRequest, fromMs: number, byMs: number): Partial<ShrinkableRequest> {
+/** Makes all faults and operations from `fromMs` on happen `byMs` earlier. */
+function shiftEarlier(
+  { faults, operations }: ShrinkableRequest,
+  fromMs: number,
+  byMs: number,
+): Partial<ShrinkableRequest> {
   const move = <T extends { readonly atMs: number }>(list: readonly T[]): T[] =>
     list.map((item) => (item.atMs < fromMs ? item : { ...item, atMs: Math.max(0, item.atMs - byMs) }));
   return { faults: move(faults), operations: move(operations) };
@@ -198,7 +207,10 @@ const duration: Reduction = {
   },
 };
 
-/** Rounds times for readability. Only an attempt, since it makes nothing smaller. */
+/**
+ * Rounds the times of faults and operations if the run then still fails. This only improves readability, and makes
+ * nothing smaller.
+ */
 const roundTimes: Reduction = {
   name: 'times with fractions',
   size: (request) => timesOf(request).filter((atMs) => !Number.isInteger(atMs)).length,
@@ -215,6 +227,6 @@ const roundTimes: Reduction = {
 
 /** All reductions, the most effective first. */
 export const REDUCTIONS: readonly Reduction[] = [
-  ...[afterwards, faults, clients, operations, trouble, membership, hosts],
+  ...[afterViolation, faults, clients, operations, backgroundTrouble, membership, hosts],
   ...[faultTimes, waiting, duration, roundTimes],
 ];

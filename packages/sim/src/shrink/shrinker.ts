@@ -36,7 +36,9 @@ export interface ShrinkLimits {
   readonly onStep?: (step: ShrinkStep) => void;
 }
 
-/** Maximum number of rounds over all reductions. The remainder of one reduction may allow another in the next round. */
+/**
+ * Maximum number of rounds over all reductions. The result of one reduction may let another succeed in the next round.
+ */
 const ROUNDS_MAX = 8;
 
 /** The smallest run found that violates the same rule as `request`. Undefined when `request` passes. */
@@ -80,7 +82,7 @@ function asData(request: FixedRequest, result: RunResult): ShrinkableRequest {
 
 /** The smallest run so far. */
 class Current implements Reducible {
-  readonly #goesOn: () => boolean;
+  readonly #isWithinLimits: () => boolean;
   /** Requests that are known to pass. */
   readonly #passed = new Set<string>();
   #request: ShrinkableRequest;
@@ -88,11 +90,11 @@ class Current implements Reducible {
   #workAtMs: number;
   #runs = 0;
 
-  constructor(request: ShrinkableRequest, violation: KnownViolation, workAtMs: number, goesOn: () => boolean) {
+  constructor(request: ShrinkableRequest, violation: KnownViolation, workAtMs: number, isWithinLimits: () => boolean) {
     this.#request = request;
     this.#violation = violation;
     this.#workAtMs = workAtMs;
-    this.#goesOn = goesOn;
+    this.#isWithinLimits = isWithinLimits;
   }
 
   get request(): ShrinkableRequest {
@@ -113,7 +115,7 @@ class Current implements Reducible {
   }
 
   fails(change: Partial<ShrinkableRequest>): boolean {
-    if (!this.#goesOn()) return false;
+    if (!this.#isWithinLimits()) return false;
     const request = { ...this.#request, ...change };
     const key = JSON.stringify(request);
     if (this.#passed.has(key)) return false;

@@ -2,13 +2,13 @@
 
 const PRIME = 0x01000193;
 
-/** One step of the second lane. */
-function stirred(lane: number, word: number): number {
+/** Mixes a word into the second half of the digest. */
+function mixLow(lane: number, word: number): number {
   const product = Math.imul(lane ^ word, PRIME);
   return product ^ (product >>> 15);
 }
 
-/** Two 32-bit FNV-1a lanes over numbers and texts. */
+/** Hashes numbers and strings with two 32-bit FNV-1a states, which together form the digest. */
 export class Digest {
   #high = 0x811c9dc5 | 0;
   #low = 0x2f0b4c47;
@@ -19,7 +19,7 @@ export class Digest {
     return this.#count;
   }
 
-  /** Adds a number. Fractions count down to millionths. */
+  /** Adds a number, with a precision of one millionth. */
   number(value: number): void {
     this.#count++;
     const small = value | 0;
@@ -35,18 +35,18 @@ export class Digest {
     this.#word(Math.round((value - whole) * 1_000_000));
   }
 
-  /** Adds a text and its end. */
+  /** Adds a string, followed by an end marker. */
   text(value: string): void {
     this.#count++;
     const { length } = value;
-    // V8 has so many kinds of strings that it would look this method up for each character.
+    // V8 has so many internal string types that it would otherwise look this method up again for each character.
     const { charCodeAt } = String.prototype;
     let high = this.#high;
     let low = this.#low;
     for (let at = 0; at < length; at++) {
       const word = charCodeAt.call(value, at);
       high = Math.imul(high ^ word, PRIME);
-      low = stirred(low, word);
+      low = mixLow(low, word);
     }
     this.#high = high;
     this.#low = low;
@@ -61,6 +61,6 @@ export class Digest {
 
   #word(word: number): void {
     this.#high = Math.imul(this.#high ^ word, PRIME);
-    this.#low = stirred(this.#low, word);
+    this.#low = mixLow(this.#low, word);
   }
 }

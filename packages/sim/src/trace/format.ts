@@ -15,11 +15,11 @@ export function formatEvent(atMs: number, event: TraceEvent): string {
 
 /** The text of an event, and its host. The host is empty for events that concern all. */
 export function describeEvent(event: TraceEvent): { readonly host: string; readonly text: string } {
-  const [host, text] = described(event);
+  const [host, text] = hostAndText(event);
   return { host, text };
 }
 
-function described(event: TraceEvent): readonly [host: string, text: string] {
+function hostAndText(event: TraceEvent): readonly [host: string, text: string] {
   switch (event.type) {
     case 'start':
       return [event.host, `id ${event.id}, applied ${event.applied}, last ${event.last}`];

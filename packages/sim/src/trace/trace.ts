@@ -14,7 +14,8 @@ export class Trace implements WorldObserver {
   readonly #now: () => number;
   readonly #line: ((text: string) => void) | undefined;
   readonly #event: ((atMs: number, event: TraceEvent) => void) | undefined;
-  readonly #stood = new Map<string, { role: Role; term: number; applied: number }>();
+  /** The role, term and applied index that were last recorded for each host. */
+  readonly #lastStatus = new Map<string, { role: Role; term: number; applied: number }>();
   #events = 0;
 
   /** `now` returns virtual ms. `line` receives each line if text is wanted, and `event` each event. */
@@ -46,15 +47,15 @@ export class Trace implements WorldObserver {
     this.#event?.(now, event);
   }
 
-  /** An event on a link. */
+  /** Records a network event. */
   network(event: NetworkEvent): void {
-    // A sent message appears when it arrives or is lost.
+    // The trace records a message only when it arrives or is lost. Its sending is reported only to the event callback.
     if (event.type !== 'sent') this.record({ type: 'message', event });
     else this.#event?.(this.#now(), { type: 'message', event });
   }
 
   started(host: ObservedHost, stored: StoredState): void {
-    this.#stood.delete(host.name);
+    this.#lastStatus.delete(host.name);
     const last = stored.compacted.index + stored.entries.length;
     const { name, id } = host;
     this.record({ type: 'start', host: name, id, applied: stored.applied.index, last });
@@ -75,13 +76,13 @@ export class Trace implements WorldObserver {
   settled(host: ObservedHost, { role, term, appliedIndex }: LoopStatus): void {
     const { loop, name } = host;
     if (loop === undefined) return;
-    const stood = this.#stood.get(name);
+    const stood = this.#lastStatus.get(name);
     if (stood !== undefined && stood.role === role && stood.term === term && stood.applied === appliedIndex) return;
     if (stood?.role !== role || stood.term !== term) this.record({ type: 'role', host: name, role, term });
     if (stood?.applied !== appliedIndex) {
       this.record({ type: 'apply', host: name, index: appliedIndex, hash: loop.state.hash() });
     }
-    this.#stood.set(name, { role, term, applied: appliedIndex });
+    this.#lastStatus.set(name, { role, term, applied: appliedIndex });
   }
 }
 

@@ -1,4 +1,4 @@
-/** Encodes a run for the page; see `page/recording.ts`. */
+/** Encodes a recorded run in the binary format that the viewer's HTML page reads. See `page/recording.ts`. */
 import { COLUMNS, type RecordedRun, type Tables } from './page/recording.ts';
 
 /** A growing buffer. */
@@ -35,7 +35,10 @@ class Bytes {
   }
 }
 
-/** Everything that `decodeRun` reads. All values must be whole numbers. */
+/**
+ * Encodes a run for `decodeRun`: the length of a JSON header, the header, and then the columns of each table as
+ * zigzag-encoded differences. All values must be whole numbers.
+ */
 export function encodeRun({ recording, tables }: RecordedRun): Uint8Array {
   const columns = new Bytes();
   const rows: Partial<Record<keyof Tables, number>> = {};

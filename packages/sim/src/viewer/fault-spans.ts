@@ -39,7 +39,7 @@ export class FaultSpans {
     if (this.#spans.length > SPANS_MAX) this.#spans.shift();
   }
 
-  /** A daemon starts, which ends its crash. */
+  /** Called when a daemon starts. Ends the host's open `crash` and `power` spans. */
   started(atMs: number, host: string): void {
     this.#end(atMs, ({ text, hosts }) => UNTIL_STARTED.includes(firstWord(text)) && hosts.includes(host));
   }

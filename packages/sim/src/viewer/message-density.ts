@@ -27,7 +27,7 @@ export class MessageDensity {
 
   /** Counts a message. */
   add(atUs: number, from: number, type: number): void {
-    while (atUs >= this.#sliceUs * SLICES_MAX) this.#halve();
+    while (atUs >= this.#sliceUs * SLICES_MAX) this.#mergeSlices();
     const slice = Math.floor(atUs / this.#sliceUs);
     const key = (slice * SENDERS_MAX + Math.min(from, SENDERS_MAX - 1)) * TYPES_MAX + Math.min(type, TYPES_MAX - 1);
     this.#counts.set(key, (this.#counts.get(key) ?? 0) + 1);
@@ -43,7 +43,8 @@ export class MessageDensity {
       });
   }
 
-  #halve(): void {
+  /** Doubles the length of a slice by merging neighbouring slices. */
+  #mergeSlices(): void {
     this.#sliceUs *= 2;
     const former = this.rows();
     this.#counts = new Map();

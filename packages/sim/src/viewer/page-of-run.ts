@@ -1,4 +1,7 @@
-/** Creates the page of a recorded run, with its options, result and story. */
+/**
+ * Creates the self-contained HTML page that shows a recorded run, with its options, its result, and the story that
+ * explains a violation.
+ */
 
 import { deflateRawSync } from 'node:zlib';
 import { type Case, formatCase } from '../commands/case-file.ts';
@@ -53,7 +56,7 @@ export function pageOfRun(
       ['workload', workload],
       ...(planted === undefined ? [] : [['planted bug', planted] as const]),
       ['virtual time', `${(result.virtualMs / 1_000).toFixed(1)} s`],
-      ...Object.entries(counts).map(([name, value]) => [spaced(name), String(value)] as const),
+      ...Object.entries(counts).map(([name, value]) => [splitCamelCase(name), String(value)] as const),
       ['digest', result.digest],
       ...(text !== '' && text.length <= CASE_MAX ? [['case', text] as const] : []),
     ],
@@ -65,7 +68,7 @@ export function pageOfRun(
   return pageOf({ recording, tables });
 }
 
-function spaced(name: string): string {
+function splitCamelCase(name: string): string {
   return name.replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
 }
 

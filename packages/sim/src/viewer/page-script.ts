@@ -1,6 +1,6 @@
 /**
- * The script of the page: the modules of `page/` in dependency order, without types, imports and exports. So the page
- * needs no bundler, and its code stays readable.
+ * Builds the script of the viewer's HTML page. It concatenates the modules of `page/` in dependency order, without
+ * types, imports and exports. The page thus needs no bundler, and its code stays readable.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
@@ -10,7 +10,7 @@ const PAGE = new URL('./page/', import.meta.url);
 /** The module that runs last. */
 const ENTRY = 'main.ts';
 
-/** The text of a part of the page. */
+/** Reads a file of `page/`. */
 export function pagePart(name: string): string {
   return readFileSync(new URL(name, PAGE), 'utf8');
 }
@@ -32,7 +32,10 @@ function inOrder(): string[] {
   return order;
 }
 
-/** Node warns once that type stripping is experimental. Users of the page need not see that. */
+/**
+ * Strips the TypeScript types from a module. Suppresses Node's warning that this feature is experimental, because users
+ * need not see it.
+ */
 function strip(source: string): string {
   const { emitWarning } = process;
   process.emitWarning = () => undefined;
@@ -43,7 +46,10 @@ function strip(source: string): string {
   }
 }
 
-/** The whole script. Throws when two modules share a name, or when an import is not supported. */
+/**
+ * Returns the whole script. Throws when two modules declare the same top-level name, or when an import is not
+ * supported.
+ */
 export function pageScript(): string {
   const names = new Map<string, string>();
   const parts = inOrder().map((file) => {

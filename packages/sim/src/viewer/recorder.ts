@@ -1,4 +1,6 @@
-/** Records a run for the page. Everything is bounded: large tables keep a sample, and the page says so. */
+/**
+ * Records a run for the viewer's HTML page. Memory is bounded: large tables keep only a sample, and the page says so.
+ */
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
 import type { TraceEvent } from '../trace/event.ts';
 import { WrittenPromises } from '../trace/written-promises.ts';
@@ -22,7 +24,7 @@ function us(ms: number): number {
   return Math.round(ms * 1_000);
 }
 
-/** A list of distinct texts with their indexes. */
+/** Interns strings: gives each distinct string an index, in the order of first use. */
 class Places {
   readonly #places = new Map<string, number>();
 
@@ -37,7 +39,10 @@ class Places {
   }
 }
 
-/** One run. Pass {@link RunRecorder.take} and {@link RunRecorder.look} to it. */
+/**
+ * Records one run. Pass {@link RunRecorder.take} as the run's `onEvent`, and {@link RunRecorder.look} as its
+ * `onSecond`.
+ */
 export class RunRecorder {
   readonly #hosts = new Places();
   readonly #types = new Places();
@@ -172,14 +177,14 @@ export class RunRecorder {
       if (type === 'sent') this.#underWay.set(message, row);
       else row.fate = FATES.indexOf('shed');
       this.#density.add(at, row.from, row.type);
-      this.#messages.push(row, isTelling(message));
+      this.#messages.push(row, isImportant(message));
       return;
     }
     const row = this.#underWay.get(message);
     if (row === undefined) return;
     if (type === 'doubled') {
       const twin = { ...row, fate: FATES.indexOf('doubled') };
-      this.#messages.push(twin, isTelling(message));
+      this.#messages.push(twin, isImportant(message));
       this.#twins.set(message, twin);
       return;
     }
@@ -227,12 +232,17 @@ function outcomeOf(answer: string): number {
   return OUTCOMES.indexOf(/^(ok|found)\b/.test(answer) ? 'done' : 'refused');
 }
 
-/** Whether a message is rare and other events depend on it: neither a heartbeat nor an append. */
-function isTelling(peer: PeerMessage): boolean {
+/**
+ * Whether sampling should favour a message: any message outside Raft, or a Raft message about elections, leadership or
+ * snapshots. Other events depend on these.
+ */
+function isImportant(peer: PeerMessage): boolean {
   return peer.type !== 'raft' || /Vote|Timeout|Snap|Transfer|Forget/.test(peer.message.type);
 }
 
-/** The numbers in a message, in the form that the page shows. */
+/**
+ * Extracts the numbers that the page shows for a message. `a` and `b` hold two fields that depend on the message type.
+ */
 function contentOf(peer: PeerMessage): Pick<Row<'messages'>, 'term' | 'index' | 'a' | 'b'> {
   switch (peer.type) {
     case 'snapshotChunk':

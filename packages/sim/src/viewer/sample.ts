@@ -32,18 +32,18 @@ class EvenShare<Row> {
 /** A list of bounded length. */
 export class Sample<Row> {
   readonly #even: EvenShare<Row>;
-  readonly #telling: EvenShare<Row>;
+  readonly #important: EvenShare<Row>;
   readonly #lastMax: number;
   #last: Kept<Row>[] = [];
   #all = 0;
 
   /**
-   * Keeps at most `max` rows: half of them are an even sample of all, a quarter a sample of the telling ones, and a
-   * quarter the last ones without gaps. Up to half of `max`, it keeps all rows.
+   * Keeps at most `max` rows. Half are an even sample of all rows, a quarter are a sample of the important rows, and a
+   * quarter are the last rows without gaps. Until there are more than half of `max` rows, it keeps all of them.
    */
   constructor(max: number) {
     this.#even = new EvenShare(Math.floor(max / 2));
-    this.#telling = new EvenShare(Math.floor(max / 4));
+    this.#important = new EvenShare(Math.floor(max / 4));
     this.#lastMax = Math.floor(max / 4);
   }
 
@@ -55,15 +55,17 @@ export class Sample<Row> {
   /** The kept rows, in the order of their addition. */
   rows(): Row[] {
     const last = this.#last.slice(-this.#lastMax);
-    const kept = new Map([...this.#even.kept, ...this.#telling.kept, ...last].map((one) => [one.sequence, one.row]));
+    const kept = new Map([...this.#even.kept, ...this.#important.kept, ...last].map((one) => [one.sequence, one.row]));
     return [...kept].sort(([a], [b]) => a - b).map(([, row]) => row);
   }
 
-  /** Adds a row. Telling rows are thinned out only among themselves. */
-  push(row: Row, isTelling = false): void {
+  /**
+   * Adds a row. An important row also enters a separate sample, in which it competes only with other important rows.
+   */
+  push(row: Row, isImportant = false): void {
     const kept = { sequence: this.#all++, row };
     this.#even.push(kept);
-    if (isTelling) this.#telling.push(kept);
+    if (isImportant) this.#important.push(kept);
     this.#last.push(kept);
     if (this.#last.length > 2 * this.#lastMax) this.#last = this.#last.slice(-this.#lastMax);
   }

@@ -10,7 +10,7 @@ import { MirrorLab } from '@n3x/core/machine/mirror/test-cluster';
 import { LiveCluster, RUNNER } from '@n3x/core/machine/move/test-live';
 import { SAMPLE_START_MS, sampleSpec } from '@n3x/core/machine/sample';
 import { ClusterState } from '@n3x/core/machine/state/state';
-import { builtInFigures } from '@n3x/core/model/host/link-profile';
+import { builtInParams } from '@n3x/core/model/host/link-profile';
 import { networkSpecSchema } from '@n3x/core/model/network/network';
 import t from 'tap';
 import { declaring } from '../world/guest-places.ts';
@@ -148,7 +148,7 @@ t.test('a link profile slows a drain, and a dead link costs a host its VMs', asy
   const cluster = original.state.cluster;
   assert(cluster !== undefined, 'the state has a cluster');
   const state = ClusterState.fromRecords(original.state.index, original.state.records());
-  const links = { ...builtInFigures('default'), lossPermille: 1_000 };
+  const links = { ...builtInParams('default'), lossPermille: 1_000 };
   state.put({ ...cluster, linkProfiles: [{ name: 'dead', number: 1, links }] });
   const own = new Original(state, 'n1', original.atMs);
   const shaped = (profile: string, shapes: Shaped[] = []) =>

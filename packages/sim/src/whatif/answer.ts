@@ -1,4 +1,7 @@
-/** Runs a question with many seeds, and sums up the runs. */
+/**
+ * Answers a what-if question about a real cluster. It simulates the question with many seeds, each on a twin (a
+ * simulated copy of the cluster), and summarises the runs.
+ */
 import { FORECAST_VMS_MAX } from '@n3x/core/api/forecast-routes';
 import type { Question, Range, Shaped, VmAnswer, WhatifAnswer } from '@n3x/core/api/whatif';
 import { rangeText } from '@n3x/core/base/time-range';
@@ -7,7 +10,7 @@ import { runnerAfterLoss } from '@n3x/core/forecast/standby';
 import { ASSUMED, vmCount } from '@n3x/core/forecast/views';
 import { coldNote } from '@n3x/core/machine/move/obstacles';
 import { volumesToCopy } from '@n3x/core/machine/volume/volumes';
-import { figuresOf, profileText } from '@n3x/core/model/host/link-profile';
+import { linkParamsOf, profileText } from '@n3x/core/model/host/link-profile';
 import { Violation } from '../world/observer.ts';
 import { Run, type RunFate, Unable } from './run.ts';
 import { type Ending, play, REBOOT_SECONDS, SHAPED_SECONDS, unfinishedRollouts } from './scenarios.ts';
@@ -21,7 +24,7 @@ interface Result {
 
 /** Outcomes, the worst first. */
 const OUTCOMES: readonly VmAnswer['outcome'][] = ['down', 'stays', 'moves', 'restarts'];
-/** Maximum number of sentences about what is tight. */
+/** Maximum number of warnings that quorum or capacity is tight afterwards. */
 const TIGHT_MAX = 16;
 
 function byOutcome(a: Pick<VmAnswer, 'outcome'>, b: Pick<VmAnswer, 'outcome'>): number {
@@ -32,13 +35,13 @@ function rangeOf(values: readonly number[]): Range | null {
   return values.length === 0 ? null : [Math.floor(Math.min(...values)), Math.ceil(Math.max(...values))];
 }
 
-/** The different texts, the most frequent first. */
+/** Counts how often each text occurs, the most frequent first. */
 function tally(texts: readonly string[]): WhatifAnswer['endings'] {
   const groups = Map.groupBy(texts, (text) => text);
   return [...groups].map(([text, { length }]) => ({ text, runs: length })).sort((a, b) => b.runs - a.runs);
 }
 
-/** The steps in a VM's time without service that the simulator had no duration for. */
+/** Returns the steps of a VM's downtime (copy, build, boot) whose duration the simulator does not know. */
 function unknownSteps(
   { state, paces }: Original,
   question: Question,
@@ -47,7 +50,7 @@ function unknownSteps(
 ): VmAnswer['unknown'] {
   const vm = state.vm(name);
   const pace = paces.get(name);
-  // Such a guest was only frozen.
+  // A guest that restarts under traffic shaping was only frozen, so it needs none of the steps.
   if (question.type === 'shaped' && outcome === 'restarts') return [];
   const isLoss = question.type === 'dies' || question.type === 'shaped';
   const failsOver = isLoss || (question.type === 'rollout' && question.lost !== undefined);
@@ -60,27 +63,36 @@ function unknownSteps(
 }
 
 /**
- * The worst way in which a VM of a dead host gets its runner. The real state says it, because a twin's hosts hold
- * nothing, and its leader chooses other standby hosts after the failover.
+ * Returns the worst case of how a dead host's VM gets its runner: by building it, by copying it, or because it is
+ * ready. This uses the real cluster's state, because the simulated hosts hold no runners, and the simulated leader
+ * chooses other standby hosts after the failover.
  */
 function runnerOf({ state }: Original, fates: readonly RunFate[]): VmAnswer['runner'] {
-  const ways = fates.flatMap(({ name, to, runner }) => {
+  const sources = fates.flatMap(({ name, to, runner }) => {
     const vm = state.vm(name);
     const host = state.hostByName(to);
     return runner === undefined || vm === undefined || host === undefined ? [] : [runnerAfterLoss(state, vm, host)];
   });
-  return (['builds', 'copies', 'ready'] as const).find((way) => ways.includes(way));
+  return (['builds', 'copies', 'ready'] as const).find((way) => sources.includes(way));
 }
 
+/** Whether the question is about planned maintenance, in which no host is lost. */
 function isPlanned(question: Question): boolean {
   return question.type === 'drains' || (question.type === 'rollout' && question.lost === undefined);
 }
 
+/**
+ * For planned maintenance, returns a note on why the VM migrates offline instead of live. Empty if there is no such
+ * note.
+ */
 function noteOf({ state }: Original, question: Question, fates: readonly RunFate[]): string {
   const moves = isPlanned(question) ? fates.filter(({ outcome }) => outcome === 'moves') : [];
   return moves.map(({ name, to }) => coldNote(state, state.vm(name), state.hostByName(to))).find(Boolean) ?? '';
 }
 
+/**
+ * Combines each VM's fates in all runs into one answer, which reports the worst outcome. Sorts the worst answers first.
+ */
 function vmAnswers(original: Original, question: Question, results: readonly Result[]): VmAnswer[] {
   const answers: VmAnswer[] = [];
   for (const fates of Map.groupBy(
@@ -110,7 +122,7 @@ function runsAgain({ outcome }: VmAnswer): boolean {
   return outcome === 'moves' || outcome === 'restarts';
 }
 
-/** The verdict names the most frequent bad ending, if there is one. */
+/** Builds the one-line summary. It names the most frequent bad ending, or the most frequent ending if none is bad. */
 function summaryOf(results: readonly Result[], vms: readonly VmAnswer[]): string {
   const endings = results.map(({ ending }) => ending);
   const bad = endings.filter(({ ok }) => !ok);
@@ -150,7 +162,7 @@ function assumptions({ state }: Original, question: Question, shapes: readonly S
   }
   const all = question.type === 'shaped' ? [...shapes, question] : shapes;
   for (const { host, profile } of all)
-    assumed.push(`${host} is behind the link ${profileText(profile, figuresOf(state.cluster, profile))}`);
+    assumed.push(`${host} is behind the link ${profileText(profile, linkParamsOf(state.cluster, profile))}`);
   if (question.type === 'shaped') assumed.push(`The shaping of ${question.host} ends after ${SHAPED_SECONDS} s`);
   if (all.length > 0) assumed.push('Shaped links carry only the messages of n3xd, and lose whole messages');
   return [
@@ -161,8 +173,9 @@ function assumptions({ state }: Original, question: Question, shapes: readonly S
 }
 
 /**
- * Runs the seeds from 1 to `runs`. `isLate` gets the number of finished runs, and ends the simulation. Throws
- * {@link Unable} if none has finished by then, and `N3xError` if the cluster refuses the operation.
+ * Simulates the question with the seeds from 1 to `runs`. `isLate` receives the number of finished runs, and ends the
+ * simulation by returning true. Throws {@link Unable} if no run has finished by then, and `N3xError` if the cluster
+ * refuses the operation.
  */
 export function answer(
   original: Original,

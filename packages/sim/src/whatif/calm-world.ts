@@ -1,4 +1,4 @@
-/** A world in which nothing fails by chance. */
+/** Creates a simulated world in which nothing fails by chance. */
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
 import { SSD } from '../profiles/profile.ts';
 import { LINK_PROFILES } from '../world/link-profile.ts';

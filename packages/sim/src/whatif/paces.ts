@@ -1,9 +1,9 @@
-/** How long each VM takes to build and to boot, by its own events. */
+/** Estimates each VM's pace (how long it takes to build and to boot) from the VM's events in the real cluster. */
 import type { Range } from '@n3x/core/api/whatif';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { vmPhaseSchema } from '@n3x/core/model/vm/vm';
 
-/** The times of one VM. A time is absent when the history does not have it. */
+/** The durations for one VM. A duration is absent when the events do not show it. */
 export interface Pace {
   buildMs?: Range;
   bootMs?: Range;
@@ -14,9 +14,10 @@ const SPREAD = 2;
 /** A longer step, in ms, is more likely a wrong clock or a wait for a person. */
 const STEP_MAX_MS = 1_800_000;
 
-function widened(range: Range | undefined, ms: number, mostMs = Number.POSITIVE_INFINITY): Range {
+/** Widens a range to cover half to twice the measured `ms`, without exceeding the given maximum. */
+function widened(range: Range | undefined, ms: number, maxMs = Number.POSITIVE_INFINITY): Range {
   const [least, most] = range ?? [ms, ms];
-  const top = Math.min(mostMs, Math.max(most, ms * SPREAD));
+  const top = Math.min(maxMs, Math.max(most, ms * SPREAD));
   return [Math.floor(Math.min(least, ms / SPREAD, top)), Math.ceil(top)];
 }
 
@@ -27,7 +28,8 @@ export function pacesOf(state: ClusterState): Map<string, Pace> {
   for (const { about, reason, message, atMs } of state.events()) {
     const vm = about.kind === 'vm' ? state.vm(about.name) : undefined;
     if (vm === undefined || atMs < vm.createdAtMs) continue;
-    // The event of a new phase begins with that phase. The target of a move has built the VM before it is assigned.
+    // The message of a phase change begins with the new phase. An assignment starts the build, unless it is a move,
+    // whose target has built the VM beforehand.
     const step = reason === 'Assigned' && !message.includes(', off ') ? 'building' : (message.split(':')[0] ?? '');
     if (!vmPhaseSchema.safeParse(step).success && reason !== 'Assigned') continue;
     const last = begun.get(vm.name);
@@ -37,9 +39,9 @@ export function pacesOf(state: ClusterState): Map<string, Pace> {
     const pace = paces.get(vm.name) ?? {};
     const ms = atMs - last.atMs;
     if (last.step === 'building' && step === 'starting') pace.buildMs = widened(pace.buildMs, ms);
-    // A longer boot would count as a failure.
-    const mostMs = vm.spec.readyTimeoutSeconds * 900;
-    if (last.step === 'starting' && step === 'running') pace.bootMs = widened(pace.bootMs, ms, mostMs);
+    // Limits the boot to 90% of the ready timeout, because a boot that exceeds the timeout would count as a failure.
+    const maxBootMs = vm.spec.readyTimeoutSeconds * 900;
+    if (last.step === 'starting' && step === 'running') pace.bootMs = widened(pace.bootMs, ms, maxBootMs);
     paces.set(vm.name, pace);
   }
   return paces;

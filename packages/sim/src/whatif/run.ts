@@ -1,14 +1,17 @@
-/** One run of a question on a twin, and what becomes of the VMs in it. */
+/**
+ * Drives one run of a what-if question on a twin (a simulated copy of a real cluster), and tracks what happens to its
+ * VMs.
+ */
 import type { VmFate } from '@n3x/core/api/forecast-routes';
 import type { Shaped, VmAnswer } from '@n3x/core/api/whatif';
 import { N3xError } from '@n3x/core/base/errors';
 import { type Random, SeededRandom } from '@n3x/core/base/random';
 import { fateOf, fateWithoutQuorum } from '@n3x/core/forecast/fates';
-import { matters, shouldRun } from '@n3x/core/forecast/forecast';
+import { countsInForecast, shouldRun } from '@n3x/core/forecast/forecast';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { leaderLimitMs, leaseTimingOf, renewEveryMs } from '@n3x/core/model/host/lease-timing';
-import { figuresOf, unknownProfileText } from '@n3x/core/model/host/link-profile';
+import { linkParamsOf, unknownProfileText } from '@n3x/core/model/host/link-profile';
 import { displacedBy } from '@n3x/core/model/move/move';
 import { isFenced, isHalted, type Vm } from '@n3x/core/model/vm/vm';
 import type { CommandOutcome } from '@n3x/core/ports/client';
@@ -25,11 +28,11 @@ export class Unable extends Error {}
 export interface RunFate extends Omit<VmFate, 'outcome' | 'isLive'>, Pick<VmAnswer, 'outcome'> {
   /** Total time for which it was not ready. */
   readonly downMs: number;
-  /** Whether it has moved, and only the pauses of live migrations have interrupted it. */
+  /** Whether the VM has moved, and was interrupted only by the pauses of live migrations. */
   readonly isLive: boolean;
 }
 
-/** A VM that the event concerns. */
+/** The downtime of a VM that the simulated event affects. */
 interface Tracked {
   downSinceMs: number | undefined;
   downMs: number;
@@ -57,8 +60,9 @@ export class Run {
   #state: ClusterState;
   #version = -1;
   #changedMs = 0;
-  #ledMs = 0;
-  /** The last time at which a host was rebooting. Its return may bring the quorum back. */
+  /** The last time at which the cluster had a leader. */
+  #hadLeaderMs = 0;
+  /** The last time at which a host was rebooting. That host's return may restore the quorum. */
   #rebootedMs = 0;
 
   /** Starts the twin, and waits until its hosts have leases. `check` is called regularly, and may throw to end the run. */
@@ -90,7 +94,7 @@ export class Run {
     this.#tracked.clear();
   }
 
-  /** The state of the leader, or of the last one. */
+  /** The state of the current leader, or of the last leader if there is none. */
   get state(): ClusterState {
     return this.#state;
   }
@@ -103,13 +107,13 @@ export class Run {
   /** Whether there has been no leader for so long that every lease has ended, and no host is about to return. */
   get hasLostQuorum(): boolean {
     const waitMs = leaderLimitMs(leaseTimingOf(this.#state.cluster?.settings)) + 2 * QUIET_MS;
-    return this.nowMs - Math.max(this.#ledMs, this.#rebootedMs) > waitMs;
+    return this.nowMs - Math.max(this.#hadLeaderMs, this.#rebootedMs) > waitMs;
   }
 
   /** Advances the time until `ready` holds or `limitMs` have passed. Returns whether it holds. */
   until(ready: () => boolean, limitMs = Number.POSITIVE_INFINITY): boolean {
     const looked = (): boolean => {
-      this.#look();
+      this.#refresh();
       return ready();
     };
     return this.world.runUntil(looked, limitMs, () => undefined);
@@ -128,41 +132,41 @@ export class Run {
   /** Gives a host a link profile of the cluster. Throws `N3X_NOT_FOUND` for an unknown host or profile. */
   shape({ host, profile }: Shaped): void {
     const id = this.#state.hostByName(host)?.id;
-    const links = figuresOf(this.#state.cluster, profile);
+    const links = linkParamsOf(this.#state.cluster, profile);
     if (id === undefined) throw new N3xError('N3X_NOT_FOUND', `host ${host} does not exist`);
     if (links === undefined && profile !== 'default') throw new N3xError('N3X_INVALID', unknownProfileText(profile));
     this.world.network.shape(id, links);
   }
 
-  /** Counts the VMs of a host as concerned, also if nothing happens to them. */
+  /** Counts the VMs of a host as affected, even if nothing happens to them. */
   track(host: string): void {
     for (const { name } of this.#state.vmsOnHost(this.#state.hostByName(host)?.id)) this.#entry(name);
   }
 
-  /** A host loses its power, and never returns. */
+  /** Cuts a host's power permanently. */
   kill(name: string): void {
     this.#dead.add(name);
-    for (const vm of this.#state.vmsOnHost(this.#state.hostByName(name)?.id)) this.#ended(vm.name);
+    for (const vm of this.#state.vmsOnHost(this.#state.hostByName(name)?.id)) this.#markInterrupted(vm.name);
     this.world.host(name)?.wipe();
   }
 
   /** Advances the time until nothing happens to VMs any more. Returns the time of the last change. */
   settle(isBusy: () => boolean = () => false): number {
     this.#changedMs = this.nowMs;
-    const isQuiet = () => this.nowMs - this.#changedMs >= QUIET_MS && this.#ledMs === this.nowMs;
+    const isQuiet = () => this.nowMs - this.#changedMs >= QUIET_MS && this.#hadLeaderMs === this.nowMs;
     const isNoticed = () => [...this.#dead].every((name) => this.#state.hostByName(name)?.reachable !== true);
     const isUnderWay = () => [...this.#tracked.keys()].some((name) => this.#isUnderWay(name));
     this.until(() => this.hasLostQuorum || (isQuiet() && isNoticed() && !isUnderWay() && !isBusy()));
     return this.#changedMs;
   }
 
-  /** The fate of every VM that the event concerned. */
+  /** Returns the fate of every VM that the event affected. */
   fates(): RunFate[] {
     const before = this.original.state;
     return [...this.#tracked].flatMap(([name, tracked]) => {
       const vm = this.#state.vm(name);
       const from = before.host(before.vm(name)?.assignment?.hostId)?.name;
-      if (vm === undefined || from === undefined || !matters(this.#state, vm)) return [];
+      if (vm === undefined || from === undefined || !countsInForecast(this.#state, vm)) return [];
       const fate = this.#fateOf(vm, from, tracked);
       const isLive = fate.outcome === 'moves' && tracked.wasPaused === true && tracked.wasInterrupted !== true;
       return { ...fate, downMs: tracked.downMs, isLive };
@@ -186,6 +190,7 @@ export class Run {
     return fateOf(this.#state, vm, from, preemptedFor);
   }
 
+  /** Whether a VM is still expected to change: it waits for a failover, is moving, or is starting. */
   #isUnderWay(name: string): boolean {
     const vm = this.#state.vm(name);
     if (vm === undefined || vm.assignment === null) return false;
@@ -205,10 +210,13 @@ export class Run {
     return tracked;
   }
 
-  /** A process on this host executes its guest no longer. */
+  /**
+   * Starts counting downtime when a guest stops executing on this host. Distinguishes the pause of a live migration
+   * from an interruption.
+   */
   #stoppedOn({ id }: ObservedHost, name: string): void {
     if (this.world.hostById(id)?.driver.vms.get(name)?.paused !== true) {
-      this.#ended(name);
+      this.#markInterrupted(name);
       return;
     }
     const tracked = this.#entry(name);
@@ -216,20 +224,21 @@ export class Run {
     tracked.downSinceMs ??= this.nowMs;
   }
 
-  #ended(name: string): void {
+  #markInterrupted(name: string): void {
     const tracked = this.#entry(name);
     tracked.wasInterrupted = true;
     tracked.downSinceMs ??= this.nowMs;
     tracked.preemptedFor ??= displacedBy(this.#state.vm(name) ?? {});
   }
 
-  #look(): void {
+  /** Takes the leader's state, updates the timestamps, and ends the downtime of VMs that are ready again. */
+  #refresh(): void {
     this.#check();
     if (this.world.hosts.some(({ isUp, isRetired }) => !isUp && !isRetired)) this.#rebootedMs = this.nowMs;
     const led = this.world.leader?.loop?.state;
     if (led !== undefined) {
       this.#state = led;
-      this.#ledMs = this.nowMs;
+      this.#hadLeaderMs = this.nowMs;
     }
     const { version } = this.#state.table('vm');
     if (version !== this.#version) {

@@ -1,4 +1,7 @@
-/** What happens in a run for each kind of question. */
+/**
+ * Plays each kind of what-if question in a simulated run: a host's death, a drain, an update, a rollout, or traffic
+ * shaping.
+ */
 import type { Question } from '@n3x/core/api/whatif';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { RETURN_MS, SILENT_MS } from '@n3x/core/control/rollouts';
@@ -9,7 +12,7 @@ import { nextTurn } from '@n3x/core/machine/rollout/turns';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { DRAIN_PARALLEL, isDraining } from '@n3x/core/model/host/drain';
 import { isFinished, type Rollout } from '@n3x/core/model/rollout/rollout';
-import { isTaken, isThrough, type RolloutHost } from '@n3x/core/model/rollout/rollout-host';
+import { isHostDone, isTaken, type RolloutHost } from '@n3x/core/model/rollout/rollout-host';
 import type { Run } from './run.ts';
 
 /** How a run ended. */
@@ -20,25 +23,27 @@ export interface Ending {
   readonly tookMs?: number;
 }
 
-type Asked<T extends Question['type']> = Extract<Question, { type: T }>;
+type QuestionOf<T extends Question['type']> = Extract<Question, { type: T }>;
 
 /** How long a reboot takes, in seconds. The cluster does not record it. */
 export const REBOOT_SECONDS = [30, 90] as const;
-/** How long a host has its profile in a question about that. */
+/** How long a host's link stays shaped in a `playShaping` question. */
 export const SHAPED_SECONDS = 60;
-/** Longest time in ms from the turn of a host to the death that the question asks for. */
+/**
+ * For a rollout that loses a host: the maximum time in ms from the start of a randomly chosen host's turn to that loss.
+ */
 const DEATH_WITHIN_MS = 10_000;
 
 /** The ending of a run whose cluster survives the death of a host. */
 export const GOES_ON: Ending = { text: 'the cluster goes on', ok: true };
 
-function dies(run: Run, host: string): Ending {
+function playDeath(run: Run, host: string): Ending {
   run.kill(host);
   run.settle();
   return GOES_ON;
 }
 
-function drains(run: Run, name: string): Ending {
+function playDrain(run: Run, name: string): Ending {
   const startMs = run.nowMs;
   const drain = () => run.state.hostByName(name)?.drain;
   if (run.world.host(name) === undefined) run.kill(name);
@@ -50,7 +55,7 @@ function drains(run: Run, name: string): Ending {
     : { text: 'the drain gets stuck', ok: false };
 }
 
-function updates(run: Run, { name, spec, rebuild, limits }: Asked<'updates'>): Ending {
+function playUpdate(run: Run, { name, spec, rebuild, limits }: QuestionOf<'updates'>): Ending {
   const startMs = run.nowMs;
   const set = () => run.state.table('vmset').get(name);
   run.send(
@@ -78,13 +83,18 @@ export function unfinishedRollouts(state: ClusterState): Rollout[] {
   return [...state.table('rollout').all()].filter((rollout) => !isFinished(rollout));
 }
 
-/** The rest of the unfinished rollout as a request, and what its hosts have found out. */
+/**
+ * Converts the remainder of the one unfinished rollout into a new request. `known` holds the records of the remaining
+ * hosts, with what they have already found out. Throws if there is no such rollout, or several.
+ */
 function restOfRollout(state: ClusterState): {
-  request: NonNullable<Asked<'rollout'>['request']>;
+  request: NonNullable<QuestionOf<'rollout'>['request']>;
   known: RolloutHost[];
 } {
   const [open, other] = unfinishedRollouts(state);
-  const known = [...state.table('rollouthost').all()].filter((part) => part.rollout === open?.name && !isThrough(part));
+  const known = [...state.table('rollouthost').all()].filter(
+    (part) => part.rollout === open?.name && !isHostDone(part),
+  );
   if (open === undefined || other !== undefined || known.length === 0) {
     const problem = other === undefined ? 'no rollout has hosts left' : 'several rollouts are unfinished';
     throw new N3xError(ERROR_CODES.notFound, `${problem}: describe one with a file or with --flake`);
@@ -104,7 +114,7 @@ function slowReboots(run: Run, timeoutSeconds: number): void {
   };
 }
 
-function rollout(run: Run, question: Asked<'rollout'>): Ending {
+function playRollout(run: Run, question: QuestionOf<'rollout'>): Ending {
   const { request, known } = question.request
     ? { request: question.request, known: [] }
     : restOfRollout(run.original.state);
@@ -116,7 +126,7 @@ function rollout(run: Run, question: Asked<'rollout'>): Ending {
   const flake = request.flake === undefined ? undefined : 'sim:new.0';
   run.send(rolloutCommand(run.state, { ...request, flake, plan: false }));
   const parts = () => [...run.state.table('rollouthost').all()];
-  const now = () => [...run.state.table('rollout').all()][0];
+  const currentRollout = () => [...run.state.table('rollout').all()][0];
   let steps = '';
   let steppedMs = startMs;
   const isOver = (): boolean => {
@@ -127,16 +137,16 @@ function rollout(run: Run, question: Asked<'rollout'>): Ending {
       steps = next;
       steppedMs = run.nowMs;
     }
-    // It is stuck when every timer that could move it has run out.
+    // The rollout is stuck when every timer that could advance it has run out.
     const replaceSeconds = run.state.cluster?.settings.replaceAfterSeconds ?? 0;
     const silentSeconds = request.timeoutSeconds + (SILENT_MS + RETURN_MS.reboot) / 1000;
     const turnSeconds = parts().some(isTaken) ? silentSeconds + request.drainSeconds : 0;
     const patienceMs = (request.soakSeconds + replaceSeconds + turnSeconds + REBOOT_SECONDS[1]) * 1000;
-    return run.hasLostQuorum || now()?.state !== 'running' || run.nowMs - steppedMs > patienceMs;
+    return run.hasLostQuorum || currentRollout()?.state !== 'running' || run.nowMs - steppedMs > patienceMs;
   };
   if (question.lost !== undefined) {
     const turn = run.random.below(parts().length);
-    run.until(() => isOver() || parts().filter((part) => isTaken(part) || isThrough(part)).length > turn);
+    run.until(() => isOver() || parts().filter((part) => isTaken(part) || isHostDone(part)).length > turn);
     run.until(isOver, run.random.below(DEATH_WITHIN_MS));
     run.kill(question.lost);
   }
@@ -145,15 +155,16 @@ function rollout(run: Run, question: Asked<'rollout'>): Ending {
   run.settle();
   const left = parts().filter(({ step }) => !['updated', 'unchanged', 'tried'].includes(step));
   const without = left.length === 0 ? '' : ` without ${hostNames(left.map(({ host }) => ({ name: host })))}`;
-  if (now()?.state === 'done') return { text: `the rollout completes${without}`, ok: true, tookMs };
-  if (now()?.state === 'paused') return { text: `the rollout pauses (${now()?.message})`, ok: false };
-  const stuck = now();
+  if (currentRollout()?.state === 'done') return { text: `the rollout completes${without}`, ok: true, tookMs };
+  if (currentRollout()?.state === 'paused')
+    return { text: `the rollout pauses (${currentRollout()?.message})`, ok: false };
+  const stuck = currentRollout();
   const next = stuck && nextTurn(run.state, stuck, 0, { lost: [], soaking: new Set() });
   return { text: `the rollout gets stuck${next && 'why' in next ? ` (${next.why})` : ''}`, ok: false };
 }
 
-/** The host has the profile for a while. Then the cluster recovers. */
-function shaped(run: Run, question: Asked<'shaped'>): Ending {
+/** Applies the link profile to the host for a while. Then removes it and lets the cluster recover. */
+function playShaping(run: Run, question: QuestionOf<'shaped'>): Ending {
   const lost = new Set<string>();
   let hasStopped = false;
   run.shape(question);
@@ -163,8 +174,8 @@ function shaped(run: Run, question: Asked<'shaped'>): Ending {
     return false;
   }, SHAPED_SECONDS * 1000);
   run.shape({ ...question, profile: 'default' });
-  const isWhole = () => run.world.hosts.every(({ id }) => run.state.host(id)?.reachable);
-  run.until(() => !run.hasLostQuorum && isWhole(), SHAPED_SECONDS * 1000);
+  const allReachable = () => run.world.hosts.every(({ id }) => run.state.host(id)?.reachable);
+  run.until(() => !run.hasLostQuorum && allReachable(), SHAPED_SECONDS * 1000);
   run.settle();
   if (hasStopped) return { text: 'the cluster loses its quorum meanwhile', ok: false };
   if (lost.size > 0) return { text: `the leader loses ${[...lost].sort().join(', ')} meanwhile`, ok: false };
@@ -172,13 +183,13 @@ function shaped(run: Run, question: Asked<'shaped'>): Ending {
 }
 
 function playOut(run: Run, question: Question): Ending {
-  if (question.type === 'shaped') return shaped(run, question);
-  if (question.type === 'updates') return updates(run, question);
-  if (question.type === 'rollout') return rollout(run, question);
-  return question.type === 'dies' ? dies(run, question.host) : drains(run, question.host);
+  if (question.type === 'shaped') return playShaping(run, question);
+  if (question.type === 'updates') return playUpdate(run, question);
+  if (question.type === 'rollout') return playRollout(run, question);
+  return question.type === 'dies' ? playDeath(run, question.host) : playDrain(run, question.host);
 }
 
-/** Lets the event happen, and waits for its end. */
+/** Simulates the question's event, and returns how the run ended. */
 export function play(run: Run, question: Question): Ending {
   const ending = playOut(run, question);
   return run.hasLostQuorum ? { text: 'the cluster loses its quorum and stops', ok: false } : ending;

@@ -1,4 +1,7 @@
-/** Tests a forecast: makes it, lets the host die, and looks at the processes on all machines. */
+/**
+ * Tests forecasts against the simulator. A trial predicts the effects of a host's death, kills that host, and compares
+ * the predictions with the processes on all machines.
+ */
 import type { Range } from '@n3x/core/api/whatif';
 import { assert } from '@n3x/core/base/assert';
 import { SeededRandom } from '@n3x/core/base/random';
@@ -12,15 +15,16 @@ import type { World } from '../world/world.ts';
 import { answer } from './answer.ts';
 import { GOES_ON } from './scenarios.ts';
 import { Original } from './twin.ts';
-import { oneOf, pass, stateOf, variedCluster } from './varied-cluster.ts';
+import { advanceTime, oneOf, stateOf, variedCluster } from './varied-cluster.ts';
 
+/** Distorts an object of the state before the forecast reads it. */
 type Misreading = (object: RecordObject) => RecordObject;
 
 function inSpecs(change: Partial<VmSpec>): Misreading {
   return (object) => (object.kind === 'vm' ? { ...object, spec: { ...object.spec, ...change } } : object);
 }
 
-/** Errors to plant: the forecast overlooks one thing in the state. */
+/** Planted errors. Each one hides one fact of the state from the forecast. */
 export const FORECAST_ERRORS: Readonly<Record<string, Misreading>> = {
   priorities: inSpecs({ priority: 0 }),
   rules: inSpecs({ placement: { requireLabels: {} } }),
@@ -29,26 +33,30 @@ export const FORECAST_ERRORS: Readonly<Record<string, Misreading>> = {
 
 /** Where one forecast was wrong, one line each. */
 export interface Misses {
-  /** About the quorum, or whether a VM is interrupted and runs again. */
+  /** Wrong predictions about the quorum, or about whether a VM is interrupted and runs again. */
   readonly outcomes: string[];
+  /** Wrong predictions of a VM's new host. */
   readonly hosts: string[];
 }
 
 /** The result for one cluster. */
 export interface Trial {
   readonly seed: number;
-  /** What the trial has exercised. */
+  /** The cases that the trial has exercised: the forecast's reasons, `Set` and `Leader`. */
   readonly had: readonly string[];
   readonly scheduler: Misses;
   readonly simulator: Misses;
-  /** Interrupted VMs, how many had a forecast time, and how many kept it. */
+  /**
+   * The number of interrupted VMs, of those with a forecast downtime, and of those whose real downtime was within the
+   * forecast.
+   */
   readonly vms: { readonly interrupted: number; readonly timed: number; readonly inTime: number };
 }
 
 /** Time in ms for which the cluster is watched after the death. */
 const WATCH_MS = 30_000;
 
-/** An interrupted VM: where it is ready in the end, and how long it was not. */
+/** What was observed of an interrupted VM: the host on which it is ready in the end, and its downtime. */
 interface Seen {
   host: string | undefined;
   downMs: number;
@@ -64,12 +72,13 @@ function readyVms(world: World): Map<string, string> {
   );
 }
 
+/** Kills the victim host and watches the cluster. Returns the VMs that were interrupted. */
 function watchDeath(world: World, victim: string): Map<string, Seen> {
   const before = readyVms(world);
   const seen = new Map<string, Seen>();
   world.host(victim)?.wipe();
   for (let ms = 0; ms < WATCH_MS; ms += 100) {
-    pass(world, 100);
+    advanceTime(world, 100);
     const now = readyVms(world);
     for (const name of before.keys()) {
       const host = now.get(name);
@@ -81,18 +90,21 @@ function watchDeath(world: World, victim: string): Map<string, Seen> {
   return seen;
 }
 
-/** `said` has the first choice of host for each VM, or undefined if the VM stays down. */
+/**
+ * Lists the differences between a forecast and the observation. The first map has the predicted host of each VM, or
+ * undefined if the VM is predicted to stay down.
+ */
 function missesOf(
-  said: ReadonlyMap<string, string | undefined>,
+  predicted: ReadonlyMap<string, string | undefined>,
   seen: ReadonlyMap<string, Seen>,
   isQuorumRight: boolean,
 ): Misses {
   const misses: Misses = { outcomes: isQuorumRight ? [] : ['the quorum'], hosts: [] };
   const text = (isHit: boolean, host: string | undefined) => (isHit ? (host ?? 'down') : 'untouched');
-  for (const name of new Set([...said.keys(), ...seen.keys()])) {
-    const wanted = said.get(name);
+  for (const name of new Set([...predicted.keys(), ...seen.keys()])) {
+    const wanted = predicted.get(name);
     const found = seen.get(name)?.host;
-    const forecast = text(said.has(name), wanted);
+    const forecast = text(predicted.has(name), wanted);
     const fact = text(seen.has(name), found);
     if (forecast !== fact)
       misses[wanted && found ? 'hosts' : 'outcomes'].push(`${name}: forecast ${forecast}, in fact ${fact}`);
@@ -105,11 +117,14 @@ export function isWithin([least, most]: Range, ms: number): boolean {
   return ms >= Math.floor(least / 1000) * 1000 && ms <= (Math.floor(most / 1000) + 1) * 1000;
 }
 
-/** Tests both forecasts on the cluster of `seed`. The simulator gets so many `runs`. */
+/**
+ * Tests both forecasts, the scheduler's and the simulator's, on the cluster that `seed` generates. `runs` is the
+ * simulator's number of runs.
+ */
 export function trial(seed: number, runs: number, misread: Misreading = (object) => object): Trial {
   const random = new SeededRandom(seed).fork('trial');
   const world = variedCluster(random);
-  pass(world, random.below(1_500));
+  advanceTime(world, random.below(1_500));
   const state = new ClusterState();
   for (const object of stateOf(world).objects()) state.put(misread(object));
   state.advance(stateOf(world).index);
@@ -123,7 +138,7 @@ export function trial(seed: number, runs: number, misread: Misreading = (object)
   const quick = complete(forecastHost(snapshotOf(state, wallMs), victim, 'dies'));
   const full = answer(new Original(state, leader.name, wallMs), { type: 'dies', host: victim.name }, runs);
   const seen = watchDeath(world, victim.name);
-  const goesOn = world.leader !== undefined;
+  const hasQuorum = world.leader !== undefined;
   const times = full.vms.flatMap(({ name, downMs, unknown }) => {
     const fact = seen.get(name);
     return downMs === null || unknown.length > 0 || fact?.host === undefined ? [] : isWithin(downMs, fact.downMs);
@@ -135,12 +150,12 @@ export function trial(seed: number, runs: number, misread: Misreading = (object)
     scheduler: missesOf(
       new Map(quick.vms.map(({ name, to }) => [name, to ?? undefined])),
       seen,
-      quick.quorum.holds === goesOn,
+      quick.quorum.holds === hasQuorum,
     ),
     simulator: missesOf(
       new Map(full.vms.map(({ name, outcome, hosts }) => [name, outcome === 'down' ? undefined : hosts[0]])),
       seen,
-      full.violations.length === 0 && full.endings.every(({ text }) => text === GOES_ON.text) === goesOn,
+      full.violations.length === 0 && full.endings.every(({ text }) => text === GOES_ON.text) === hasQuorum,
     ),
     vms: { interrupted: seen.size, timed: times.length, inTime: times.filter(Boolean).length },
   };

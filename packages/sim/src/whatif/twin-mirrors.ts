@@ -1,4 +1,7 @@
-/** The mirrors of a twin. They hold no data, and no action fails. A peer that was behind stays behind. */
+/**
+ * Simulates the mirrors of a twin (a simulated copy of a real cluster). They hold no data, and no action fails. A peer
+ * that was behind stays behind.
+ */
 import type { LoopInput } from '@n3x/core/loop/input';
 import { mirrored } from '@n3x/core/machine/mirror/mirrored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -9,7 +12,7 @@ import type { World } from '../world/world.ts';
 
 const POLL_MS = 1_000;
 
-/** What one host has of a mirror. */
+/** One host's side of a mirror. */
 type Part = Omit<ObservedMirror, 'drbd'> & { readonly setup?: DrbdSetup };
 
 /** The mirror drivers of all hosts. */
@@ -55,7 +58,7 @@ export class TwinMirrors {
     };
   }
 
-  /** Gives every daemon its driver. */
+  /** Adds the simulated mirror driver to the ports of every daemon. */
   around(inner: Tampering): Tampering {
     return {
       ...inner,

@@ -27,7 +27,10 @@ import { calmWorld } from './calm-world.ts';
 import { type Pace, pacesFor, pacesOf } from './paces.ts';
 import { TwinMirrors } from './twin-mirrors.ts';
 
-/** History costs only time. Rollouts depend on files on the hosts, and the state does not have those. */
+/**
+ * The kinds of objects that a twin omits. History would only cost time. Rollouts depend on files on the hosts, which
+ * the state does not contain.
+ */
 const LEFT_OUT: ReadonlySet<RecordObject['kind']> = new Set([
   'event',
   'request',
@@ -35,12 +38,12 @@ const LEFT_OUT: ReadonlySet<RecordObject['kind']> = new Set([
   'rollouthost',
   'channel',
 ] as const);
-/** A step of unknown duration takes no time, and the answer says so. */
+/** A step of unknown duration takes almost no time, and the answer says so. */
 const UNKNOWN_MS = [1, 2] as const;
 
 /**
- * A twin has no private keys, so its secrets get simulated wraps for the same readers. It has no boot servers either, so
- * all its hosts boot from disks.
+ * Adapts an object for a twin. A twin has no private keys, so each secret gets simulated wraps (encrypted keys) for the
+ * same readers. It has no boot servers either, so all its hosts boot from disks.
  */
 function simplified(object: RecordObject): RecordObject {
   if (object.kind === 'host') {
@@ -90,7 +93,7 @@ function giveImages(state: ClusterState, host: SimulatedHost, images: SimulatedI
   }
 }
 
-/** A host builds nothing for the VMs whose runners it holds. */
+/** Makes builds instant for the VMs whose runners the host already holds as a standby host. */
 function giveRunners(state: ClusterState, host: SimulatedHost, profile: DriverProfile): void {
   const ready = [...state.indexes.standbyOn(host.id)].filter((name) => {
     const vm = state.vm(name);
@@ -146,7 +149,8 @@ export class Original {
       driver,
       observer: secrets === undefined ? observer : new Observers([observer, secrets]),
       tampering: secrets?.around(tampering) ?? tampering,
-      // The state knows what each pool can do, and asks for no more than that.
+      // The state knows what each pool can do, and asks for no more than that. So any pool with a capability can be
+      // simulated as fully capable.
       snapshots: (name) =>
         state.hostByName(name)?.facts?.pools?.some(({ can }) => can) === true ? 'instant' : undefined,
     });
@@ -157,7 +161,8 @@ export class Original {
       const host = world.resume(member, this.#snapshot);
       host.clock.jumpWall(this.atMs - host.clock.wallMs);
       host.volumes.isFlaky = false;
-      // A twin cannot evaluate the Nix code of real guests, so they keep the places that the state has.
+      // A twin cannot evaluate the Nix code of real guests, so their other images and shares stay as the state records
+      // them.
       host.volumes.places = undefined;
       host.networks.isFlaky = false;
       transfers.attach(host);
@@ -180,7 +185,10 @@ export class Original {
     return world;
   }
 
-  /** Hosts keep their real facts, because they report none. The real leader wins, because the others wait for it. */
+  /**
+   * Filters the hosts' inputs so that the twin matches the real cluster. Reports of simulated host facts are dropped,
+   * so the real facts stay. Until there is a leader, only the real leader gets ticks, so it wins the election.
+   */
   #asOriginal(): Tampering {
     let hasWon = false;
     return {

@@ -1,4 +1,7 @@
-/** Simulated clusters that stand in for real ones. They grow through the log, and share no setup with a twin. */
+/**
+ * Generates random simulated clusters that stand in for real ones in tests of forecasts. They are built by ordinary
+ * commands, and share no setup code with the twins that the forecasts use.
+ */
 import { assert } from '@n3x/core/base/assert';
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
@@ -13,7 +16,7 @@ import { calmWorld } from './calm-world.ts';
 
 const VOLUME: VmSpecInput['source'] = { kind: 'inline', volumes: [{ name: 'data', sizeMib: 64, mountPoint: '/data' }] };
 
-/** What sets a VM apart. */
+/** The variations of a VM's spec. Each VM draws one. */
 const TRAITS: readonly Partial<VmSpecInput>[] = [
   ...[{}, {}, {}, {}, { priority: 10 }, { priority: 5 }, { priority: -5 }, { hostLossGraceSeconds: 5 }],
   { source: VOLUME },
@@ -37,7 +40,7 @@ export function oneOf<T>(random: Random, items: readonly T[]): T {
 }
 
 /** Advances the time. */
-export function pass(world: World, ms: number): void {
+export function advanceTime(world: World, ms: number): void {
   world.timeline.run(world.timeline.nowMs + ms, () => undefined);
 }
 
@@ -48,7 +51,10 @@ export function stateOf(world: World): ClusterState {
   return state;
 }
 
-/** A cluster of so many hosts that has carried out the commands. `snapshots` is what their pools can do. */
+/**
+ * Builds a cluster with `hosts` hosts and applies the commands. `snapshots` is the snapshot capability of the hosts'
+ * pools.
+ */
 export function grownCluster(
   random: Random,
   hosts: number,
@@ -80,16 +86,19 @@ export function grownCluster(
       'the host joins',
     );
   }
-  pass(world, 5_000);
+  advanceTime(world, 5_000);
   for (const [at, command] of commands.entries()) {
     world.leader?.command(`setup.${at}`, command, 10_000, () => undefined);
-    pass(world, 50);
+    advanceTime(world, 50);
   }
-  pass(world, 15_000);
+  advanceTime(world, 15_000);
   return world;
 }
 
-/** A cluster of 2 to 7 hosts, with 30 to 110 % of its vcpu requested. In one of ten a host is dead already. */
+/**
+ * Builds a cluster of 2 to 7 hosts, with 30 to 110 % of its vcpu requested. In about one of ten clusters, a host is
+ * already dead.
+ */
 export function variedCluster(random: Random): World {
   const hosts = oneOf(random, [2, 3, 3, 3, 3, 4, 4, 5, 5, 7]);
   const commands: Command[] = [];
@@ -112,7 +121,7 @@ export function variedCluster(random: Random): World {
   const world = grownCluster(random.fork('world'), hosts, hosts >= 5 && random.below(2) === 0 ? 5 : 3, commands);
   if (hosts > 2 && random.below(10) === 0) {
     oneOf(random, world.hosts).wipe();
-    pass(world, 30_000);
+    advanceTime(world, 30_000);
   }
   return world;
 }

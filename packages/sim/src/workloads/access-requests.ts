@@ -1,4 +1,7 @@
-/** The requests of the workload `access`. Many come in pairs: one uses a right, while the other takes it away. */
+/**
+ * Generates the requests of the workload `access`. Many come in pairs: one request uses a right while the other revokes
+ * it.
+ */
 import { assert } from '@n3x/core/base/assert';
 import type { Random } from '@n3x/core/base/random';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -11,7 +14,7 @@ import type { RoutedCommand } from './admission.ts';
 const USERS = ['ops', 'dev', 'web', 'qa'];
 const PROJECTS = ['shop', 'blog'];
 const SOURCES = ['github:example/one', 'github:example/two'];
-/** Lifetimes of keys. The short ones end while their requests are on the way. */
+/** Lifetimes of keys. The short ones expire while their requests are in transit. */
 const TTL_SECONDS = [1, 2, 4, 3_600, 3_600];
 /** Number of invitations that clients remember. */
 const INVITATIONS_KEPT = 4;
@@ -56,16 +59,16 @@ export class AccessRequests {
     }
     const kind = this.#random.below(20);
     const actors = this.#actors(state);
-    if (kind < 6 || actors.length === 0) return [by(this.#admin(state), this.#giving(state))];
+    if (kind < 6 || actors.length === 0) return [by(this.#admin(state), this.#grantingCommand(state))];
     if (kind < 8) return this.#logins();
     const actor = this.#any(actors);
     const project = (this.#oneIn(5) ? undefined : actor.grant?.project) ?? this.#any(PROJECTS);
     const approved = state.table('project').get(project)?.approved?.sources ?? [];
     const source = this.#any(approved.length === 0 || this.#oneIn(4) ? SOURCES : approved);
-    const use = by(actor.sender, this.#using(state, actor, project, source));
+    const use = by(actor.sender, this.#privilegedCommand(state, actor, project, source));
     if (kind < 15) return [use];
-    const taker = this.#oneIn(4) ? this.#any(actors).sender : this.#admin(state);
-    return [by(taker, ...this.#taking(actor, project, source)), use];
+    const revoker = this.#oneIn(4) ? this.#any(actors).sender : this.#admin(state);
+    return [by(revoker, ...this.#revokingCommands(actor, project, source)), use];
   }
 
   #actors(state: ClusterState): Actor[] {
@@ -85,19 +88,23 @@ export class AccessRequests {
     return admins.length === 0 || this.#oneIn(3) ? 'socket' : this.#any(admins).sender;
   }
 
-  #giving(state: ClusterState): RoutedCommand {
+  /**
+   * Draws a command that gives a right: it enables or invites a user, creates a key, grants a role, or approves a
+   * source.
+   */
+  #grantingCommand(state: ClusterState): RoutedCommand {
     const name = this.#any(USERS);
     const user = state.table('user').get(name);
     if (user?.disabled === true) return { type: 'userSet', name, disabled: false };
     const kind = this.#random.below(6);
     if (user === undefined || kind < 2) return this.#invitation(name, user === undefined);
     if (kind < 3) return this.#machineKey(this.#grant());
-    // With few grants, each of them matters.
+    // Users get few grants, so that each grant matters.
     if (kind < 5 && user.grants.length < 2) return { type: 'userGrant', name, grant: this.#grant() };
     return setSource(this.#any(PROJECTS), 'approve', this.#any(SOURCES));
   }
 
-  /** Two clients with one invitation, or one client that repeats its login. */
+  /** Draws two logins with one invitation: either from two clients, or from one client that repeats its login. */
   #logins(): Requests[] {
     if (this.#invitations.length === 0) return [];
     const invitation = this.#any(this.#invitations);
@@ -107,7 +114,13 @@ export class AccessRequests {
     );
   }
 
-  #using(state: ClusterState, { grant = this.#grant() }: Actor, project: string, ref: string): RoutedCommand {
+  /** Draws a command that needs a right. */
+  #privilegedCommand(
+    state: ClusterState,
+    { grant = this.#grant() }: Actor,
+    project: string,
+    ref: string,
+  ): RoutedCommand {
     const kind = this.#random.below(10);
     if (kind < 2) return this.#machineKey(this.#oneIn(2) ? grant : this.#grant(project));
     if (kind < 5 && grant.role === 'admin') return this.#invitation(this.#any(USERS), false);
@@ -128,9 +141,12 @@ export class AccessRequests {
     return { type: 'vmSetPower', name, power: vm.power === 'running' ? 'stopped' : 'running' };
   }
 
-  /** Takes a right of the actor away. Some objects come back immediately, with the same name and fewer rights. */
-  #taking({ user, key, grant }: Actor, project: string, source: string): RoutedCommand[] {
-    const ways: RoutedCommand[][] = [
+  /**
+   * Draws commands that take a right away from the actor. Some deleted objects are recreated immediately, with the same
+   * name and fewer rights.
+   */
+  #revokingCommands({ user, key, grant }: Actor, project: string, source: string): RoutedCommand[] {
+    const choices: RoutedCommand[][] = [
       [setSource(project, 'withdraw', source)],
       [
         { type: 'projectDelete', name: project },
@@ -139,15 +155,15 @@ export class AccessRequests {
     ];
     if (key !== undefined) {
       const revoke = { type: 'keyRevoke', id: key.id } as const;
-      ways.push([revoke], [revoke, this.#machineKey({ role: 'viewer' }, key.secretHash)]);
+      choices.push([revoke], [revoke, this.#machineKey({ role: 'viewer' }, key.secretHash)]);
     }
     if (user !== undefined) {
-      ways.push([{ type: 'userSet', name: user, disabled: true }]);
+      choices.push([{ type: 'userSet', name: user, disabled: true }]);
       const remove = { type: 'userDelete', name: user } as const;
-      ways.push(this.#oneIn(2) ? [remove] : [remove, { type: 'userCreate', name: user }]);
-      if (grant !== undefined) ways.push([{ type: 'userRevoke', name: user, grant }]);
+      choices.push(this.#oneIn(2) ? [remove] : [remove, { type: 'userCreate', name: user }]);
+      if (grant !== undefined) choices.push([{ type: 'userRevoke', name: user, grant }]);
     }
-    return this.#any(ways);
+    return this.#any(choices);
   }
 
   #invitation(name: string, hasGrant: boolean): RoutedCommand {

@@ -1,4 +1,7 @@
-/** Users who get rights, use them and lose them. Each host decides by its own state, which may be stale. */
+/**
+ * Simulates users who get rights, use them and lose them. Each host authorises requests by its own state, which may be
+ * stale.
+ */
 import type { Random } from '@n3x/core/base/random';
 import { isOutdated } from '@n3x/core/machine/permit';
 import { SOCKET_PRINCIPAL } from '@n3x/core/model/user/actor';
@@ -20,7 +23,7 @@ const TIMEOUT_MS = 5_000;
 const ATTEMPTS_MAX = 4;
 /** Maximum number of requests that wait for an answer. */
 const WAITING_MAX = 96;
-/** Largest difference between two wall clocks at the start, in ms. It is longer than some keys live. */
+/** Largest difference between two wall clocks at the start, in ms. It exceeds the lifetime of some keys. */
 const SKEW_MS = 1_500;
 
 interface Request {
@@ -83,7 +86,8 @@ export class AccessClients extends Recurring {
       const result = outcome?.type === 'result' ? outcome.result : undefined;
       if (attempt === ATTEMPTS_MAX || (result !== undefined && (result.ok || !isOutdated(result.error)))) return;
       if (result !== undefined) this.counts.checkedAgain++;
-      // The same host checks an outdated permit again. A client without an answer asks any host.
+      // If the permit (the facts behind the host's decision) was outdated, the same host checks the request again. A
+      // client without an answer asks any host.
       const again = (): void => this.#attempt(request, result === undefined ? this.#anyHost() : host, attempt + 1);
       this.world.timeline.after(0, again);
     };

@@ -1,4 +1,4 @@
-/** Decides about a request as the API does in a cluster without policies, with the same code of the core. */
+/** Authorises a simulated request as the API does in a cluster without policies, using the same code from the core. */
 import { byRoles, decide, findPrincipal, type Identity, type Need, type Principal } from '@n3x/core/access/decide';
 import { commandNeeds, permitFor, routeNeed } from '@n3x/core/access/needs';
 import type { Route } from '@n3x/core/api/route';
@@ -30,13 +30,16 @@ const ROUTE_OF = {
 /** A command whose route is known here. */
 export type RoutedCommand = Extract<Command, { type: keyof typeof ROUTE_OF }>;
 
-/** Only admins revoke the keys of others. */
+/** Returns the extra rights that the route's handler demands: only admins may revoke the keys of others. */
 function handlerNeeds(state: ClusterState, { key, name }: Principal, command: Command): Need[] {
   if (command.type !== 'keyRevoke' || command.id === key) return [];
   return state.table('key').get(command.id)?.user === name ? [] : [{ action: 'user.set' }];
 }
 
-/** The requester with a permit, by one host's state and wall clock. Undefined when that host refuses. */
+/**
+ * Authorises a command by one host's state and wall clock. Returns the requester with a permit (the facts that `apply`
+ * checks again), or undefined when the host refuses.
+ */
 export function admit(
   state: ClusterState,
   wallMs: number,

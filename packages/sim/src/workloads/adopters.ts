@@ -1,7 +1,7 @@
 /**
- * Users with their own microVMs on hosts. They start some, let n3x adopt them, and take them back. Here they also do
- * what a host's shell does outside the log: setting and removing n3x's marks on a VM. If the host's daemon ends in
- * between, this is interrupted and they ask again.
+ * Simulates users who have their own microVMs on hosts. They start some, let n3x adopt them, and take them back. This
+ * file also does what a host's shell does outside the log: it sets and removes the marks that identify a microVM as
+ * managed by n3x. If the host's daemon stops before that, the operation is interrupted and the users ask again.
  */
 import type { Random } from '@n3x/core/base/random';
 import { driverVm } from '@n3x/core/host/vm/want';
@@ -17,13 +17,13 @@ import type { World } from '../world/world.ts';
 const PAUSE_MS = 500;
 /** Time limit for a request, in ms. */
 const TIMEOUT_MS = 5_000;
-/** Maximum time in ms between the log entry and the marks on the VM. */
+/** Maximum time in ms from the log entry until the marks are set or removed. */
 const MARKS_MS = 300;
-/** Number of such microVMs per host. */
+/** Number of the users' own microVMs per host. */
 const PER_HOST = 2;
 
 /** A microVM that existed on a host before n3x. */
-interface Found {
+interface ExistingVm {
   readonly name: string;
   readonly uid: string;
   readonly host: SimulatedHost;
@@ -36,7 +36,7 @@ export class Adopters {
   readonly #random: Random;
   readonly #trace: Trace;
   readonly #rules: LeftAlone;
-  readonly #found: Found[] = [];
+  readonly #found: ExistingVm[] = [];
   #stopping = false;
   #sequence = 1;
 
@@ -47,7 +47,7 @@ export class Adopters {
     this.#rules = rules;
   }
 
-  /** Begins. */
+  /** Starts acting on a random host at random intervals. */
   start(): void {
     this.#world.timeline.after(this.#random.below(2 * PAUSE_MS), () => {
       const up = this.#world.hosts.filter((host) => host.isUp && !host.isStalled && !host.isRetired);
@@ -62,7 +62,7 @@ export class Adopters {
     this.#stopping = true;
   }
 
-  /** The unfinished work, in words. */
+  /** Describes the first unfinished adoption or release. Returns undefined if there is none. */
   busy(): string | undefined {
     for (const found of this.#found) {
       if (found.host.isRetired) continue;
@@ -74,7 +74,7 @@ export class Adopters {
   }
 
   /** The VM as its own host knows it. */
-  #vmOf({ name, uid, host }: Found): Vm | undefined {
+  #vmOf({ name, uid, host }: ExistingVm): Vm | undefined {
     const vm = host.loop?.state.vm(name);
     return vm?.uid === uid ? vm : undefined;
   }
@@ -89,7 +89,7 @@ export class Adopters {
     if (found === undefined) return;
     const vm = this.#vmOf(found);
     const isManaged = host.driver.manages(found.name);
-    // Begun but interrupted.
+    // First resume an adoption or release that was interrupted.
     if (vm !== undefined && !vm.deleting && !isManaged) this.#adopt(found, vm.power);
     else if (vm?.releasing === true) this.#release(found);
     else if (this.#stopping || this.#random.below(2) === 0) return;
@@ -111,7 +111,7 @@ export class Adopters {
     this.#trace.record({ type: 'note', text: `somebody has a microVM ${name} on ${host.name}` });
   }
 
-  #adopt(found: Found, power: Vm['power']): void {
+  #adopt(found: ExistingVm, power: Vm['power']): void {
     const { name, uid, spec, host } = found;
     this.#ask(found, { type: 'vmAdopt', name, uid, spec, power, hostId: host.id }, () => {
       const vm = this.#vmOf(found);
@@ -120,7 +120,7 @@ export class Adopters {
     });
   }
 
-  #release(found: Found): void {
+  #release(found: ExistingVm): void {
     const { name, uid, host } = found;
     this.#ask(found, { type: 'vmRelease', name }, () => {
       if (this.#vmOf(found)?.releasing !== true) return;
@@ -129,8 +129,11 @@ export class Adopters {
     });
   }
 
-  /** Asks the VM's own host, and sets the marks there a moment later, unless its daemon has ended. */
-  #ask(found: Found, command: Extract<Command, { type: 'vmAdopt' | 'vmRelease' }>, mark: () => void): void {
+  /**
+   * Sends the command to the VM's own host. After a success, calls `mark` a moment later, unless the host's daemon has
+   * stopped or is stalled.
+   */
+  #ask(found: ExistingVm, command: Extract<Command, { type: 'vmAdopt' | 'vmRelease' }>, mark: () => void): void {
     const { host, name, uid } = found;
     const { loop } = host;
     const done = (outcome: CommandOutcome | undefined): void => {

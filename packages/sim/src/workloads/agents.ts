@@ -1,6 +1,6 @@
 /**
- * Agents that propose more than they may, while hosts change their roles. Their proposals go straight to the receiving
- * loop, because a broken agent checks nothing.
+ * Simulates broken agents that propose commands beyond their rights, while hosts change their roles. Their proposals go
+ * straight to the receiver's loop, because a broken agent checks nothing.
  */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
@@ -29,7 +29,10 @@ function harmless(hostId: number): Command {
   return { type: 'hostRestartOver', hostId, index: 1, cause: 'back' };
 }
 
-/** Commands about another host, of the leader, and of users. */
+/**
+ * Returns commands that an agent must not propose: those about another host, and those reserved for the leader or for
+ * users.
+ */
 function forbidden(agent: Host, other: Host): Command[] {
   const { id: hostId, addresses, settings, facts } = other;
   return [
@@ -75,7 +78,7 @@ export class Agents extends Recurring {
     else this.#propose(host, state, state.cluster.commandFormat);
   }
 
-  /** VMs give the agents something to report. */
+  /** Draws a command that creates, restarts or deletes a VM, so that the agents have something to report. */
   #vmCommand(state: ClusterState): Command {
     const name = `guest-${this.random.below(VMS)}`;
     if (state.vm(name) !== undefined) return { type: this.random.below(2) === 0 ? 'vmRestart' : 'vmDelete', name };
@@ -99,7 +102,10 @@ export class Agents extends Recurring {
     });
   }
 
-  /** `state` belongs to the receiver. A follower must not pass the proposal on as its own. */
+  /**
+   * Injects a proposal from an agent, usually a forbidden one, into the host `to`, whose state is `state`. A follower
+   * must not forward the proposal as its own.
+   */
   #propose(to: SimulatedHost, state: ClusterState, format: number): void {
     const hosts = [...state.hosts()];
     const leads = to.loop?.status.role === 'leader';
@@ -111,12 +117,12 @@ export class Agents extends Recurring {
     const wrong = this.#pick(forbidden(agent, other)) ?? own;
     const commands = this.#pick([[wrong], [wrong], [own, wrong], [own]]) ?? [];
     const from = this.random.below(4) === 0 ? other.id : agent.id;
-    const way = `by agent ${agent.name} to ${to.name}${from === agent.id ? '' : ` in the name of ${other.name}`}`;
+    const route = `by agent ${agent.name} to ${to.name}${from === agent.id ? '' : ` in the name of ${other.name}`}`;
     const entries = commands.map((command) => {
       const requestId = `h${agent.id}.broken.${this.#sequence++}`;
       if (command === own) this.#rules.allow(requestId);
-      else this.#rules.forbid(requestId, way);
-      this.#trace.record({ type: 'note', text: `${command.type} (request ${requestId}) is sent ${way}` });
+      else this.#rules.forbid(requestId, route);
+      this.#trace.record({ type: 'note', text: `${command.type} (request ${requestId}) is sent ${route}` });
       return { type: 'normal', data: encodeProposal({ format, requestId, atMs: to.clock.wallMs, command }) } as const;
     });
     const message = { type: 'MsgProp', from, to: to.id, term: 0, entries } as const;

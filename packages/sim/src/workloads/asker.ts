@@ -1,4 +1,6 @@
-/** Users who request something now and then, through any running host, based on that host's state. */
+/**
+ * Simulates users who send a request now and then through a random running host, choosing it from that host's state.
+ */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';

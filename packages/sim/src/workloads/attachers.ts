@@ -32,20 +32,22 @@ function specOf(count: number, failover: VmSpec['failover'], strategy: VmSpec['p
 /** The users who attach and detach. */
 export function attachers(world: World, random: Random, trace: Trace): Asker<Command> {
   let made = 0;
-  let hasty: string | undefined;
+  let justStarted: string | undefined;
   return new Asker(world, random, trace, {
     name: 'attacher',
     pauseMs: 120,
     choose: (state, _through, pick) => {
-      if (hasty !== undefined) {
-        const name = hasty;
-        hasty = undefined;
-        // Detach it immediately, while its host's last report is still from before the start.
+      if (justStarted !== undefined) {
+        const name = justStarted;
+        justStarted = undefined;
+        // Stops the VM that was just started and detaches a volume at once, while its host's last report still predates
+        // the start.
         const volume = detach(vmVolumes(state.vm(name) ?? {}), pick);
         return [{ type: 'vmSetPower', name, power: 'stopped' }, ...(volume === undefined ? [] : [volume])];
       }
       const command = choose(state, pick, random, () => ++made);
-      if (command?.type === 'vmSetPower' && command.power === 'running' && random.below(4) === 0) hasty = command.name;
+      if (command?.type === 'vmSetPower' && command.power === 'running' && random.below(4) === 0)
+        justStarted = command.name;
       return command === undefined ? [] : [command];
     },
     text,
@@ -56,43 +58,46 @@ function choose(state: ClusterState, pick: Pick, random: Random, next: () => num
   const name = `vm-${random.below(VMS)}`;
   const vm = state.vm(name);
   if (vm === undefined) {
-    // Most of them are on one host, so that they can exchange volumes.
+    // Most VMs land on one host, so that they can exchange volumes.
     const strategy = pick(['least-available', 'least-available', 'most-available'] as const);
     const spec = specOf(random.below(3), pick(['restart', 'stay', undefined] as const), strategy);
     return { type: 'vmCreate', name, uid: `a${next()}`, spec, power: 'running' };
   }
-  const kept = [...state.table('volume').all()].filter(({ deleting }) => deleting !== true);
-  const isStill = vm.power === 'stopped' && vm.status.phase === 'stopped';
-  const kind = random.below(isStill ? 16 : 20);
-  if (kind < (isStill ? 5 : 1)) return attach(state, vm, kept, pick, random);
-  if (kind < (isStill ? 8 : 2)) return detach(vmVolumes(vm), pick);
-  if (kind < (isStill ? 9 : 3)) return more(vm, pick);
-  if (kind < (isStill ? 10 : 4)) return otherwise(state, vm, pick, random);
-  if (kind < (isStill ? 11 : 5)) {
-    const volume = pick(kept);
+  const detached = [...state.table('volume').all()].filter(({ deleting }) => deleting !== true);
+  const isStopped = vm.power === 'stopped' && vm.status.phase === 'stopped';
+  const kind = random.below(isStopped ? 16 : 20);
+  if (kind < (isStopped ? 5 : 1)) return attach(state, vm, detached, pick, random);
+  if (kind < (isStopped ? 8 : 2)) return detach(vmVolumes(vm), pick);
+  if (kind < (isStopped ? 9 : 3)) return createVolume(vm, pick);
+  if (kind < (isStopped ? 10 : 4)) return otherChange(state, vm, pick, random);
+  if (kind < (isStopped ? 11 : 5)) {
+    const volume = pick(detached);
     const host = pick([...state.hosts()]);
     if (volume === undefined || host === undefined) return undefined;
-    return kept.length > KEPT
+    return detached.length > KEPT
       ? { type: 'volumeDelete', uid: volume.uid }
       : { type: 'volumeMove', uid: volume.uid, host: host.name };
   }
   // A running VM may write for a while, and a stopped one is usually started.
-  if (isStill) return { type: 'vmSetPower', name, power: 'running' };
+  if (isStopped) return { type: 'vmSetPower', name, power: 'running' };
   return kind < 12 ? undefined : { type: 'vmSetPower', name, power: 'stopped' };
 }
 
-/** A volume for a VM: usually one on the VM's host, otherwise any, even another VM's. */
+/**
+ * Draws a command that attaches a volume to a VM: usually a detached volume on the VM's host, otherwise any volume,
+ * even another VM's.
+ */
 function attach(
   state: ClusterState,
   vm: Vm,
-  kept: readonly StoredVolume[],
+  detached: readonly StoredVolume[],
   pick: Pick,
   random: Random,
 ): Command | undefined {
-  const here = kept.filter(({ place }) => vm.assignment === null || place?.hostId === vm.assignment.hostId);
+  const here = detached.filter(({ place }) => vm.assignment === null || place?.hostId === vm.assignment.hostId);
   const others = [...state.vms()].flatMap((other) => [...vmVolumes(other)]);
   const chance = random.below(8);
-  const volume = chance < 6 ? pick(here) : pick([...kept, ...others]);
+  const volume = chance < 6 ? pick(here) : pick([...detached, ...others]);
   if (volume === undefined) return undefined;
   const as = pick(NAMES);
   return { type: 'volumeAttach', name: vm.name, uid: volume.uid, ...(as === undefined ? {} : { as }) };
@@ -103,13 +108,15 @@ function detach(volumes: readonly VmVolume[], pick: Pick): Command | undefined {
   return volume === undefined ? undefined : { type: 'volumeDetach', uid: volume.uid };
 }
 
-function more({ name }: Vm, pick: Pick): Command {
+function createVolume({ name }: Vm, pick: Pick): Command {
   const volume = { name: pick(NAMES) ?? 'data', sizeMib: SIZE_MIB, fsType: 'ext4' } as const;
   return { type: 'volumeCreate', name, volume };
 }
 
-/** Other changes to VMs. They must never affect a volume. */
-function otherwise(state: ClusterState, vm: Vm, pick: Pick, random: Random): Command | undefined {
+/**
+ * Draws another change to the VM: a rollback, an update, a deletion or a move. Such changes must never affect a volume.
+ */
+function otherChange(state: ClusterState, vm: Vm, pick: Pick, random: Random): Command | undefined {
   const { name, uid, spec, assignment } = vm;
   const kind = random.below(10);
   if (kind < 3) return { type: 'vmRollback', name };

@@ -1,4 +1,6 @@
-/** Users of backups. They decide by the state of one host, which may be outdated. */
+/**
+ * Draws the requests of simulated users of backups. The users decide by the state of one host, which may be outdated.
+ */
 import type { Random } from '@n3x/core/base/random';
 import { isOwn, newestFirst } from '@n3x/core/machine/backup/stored';
 import type { Command } from '@n3x/core/machine/command';
@@ -11,7 +13,7 @@ import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { Repository } from '../world/repository.ts';
 import type { Pick } from './asker.ts';
 
-/** The targets, each with the name of its schedule. */
+/** Maps each backup target to the name of its schedule. */
 export const SCHEDULES = { vault: 'nightly', attic: 'spare' } as const;
 /** A target that gets only copies. */
 export const OFFSITE = 'offsite';
@@ -26,20 +28,22 @@ export interface View {
   readonly schedule: string;
   readonly pick: Pick;
   readonly random: Random;
-  /** Is told of the backup that a restore by name gets. */
+  /** Tells the checker which backup a restore by VM name has selected. */
   chose(backup: Stored): void;
 }
 
-type Wish = (view: View) => Command | undefined;
+/** Draws one kind of request. Returns undefined if no such request is possible now. */
+type RequestMaker = (view: View) => Command | undefined;
 
 const anyHost = ({ state, pick }: View): number => pick([...state.hosts()])?.id ?? 1;
 
-const own = ({ state, repository }: View): Stored[] =>
+/** Returns this cluster's complete backups in the repository, newest first. */
+const ownBackups = ({ state, repository }: View): Stored[] =>
   newestFirst(state, [...repository.snapshots.values()]).filter((one) => one.isWhole && isOwn(state, one));
 
-const named = ({ id, target, vm }: Stored) => ({ target, backup: id, vm });
+const backupRef = ({ id, target, vm }: Stored) => ({ target, backup: id, vm });
 
-const save: Wish = ({ state, repository, pick, random }) => {
+const save: RequestMaker = ({ state, repository, pick, random }) => {
   const { name = 'db-0', volumes = [] } = pick([...state.vms()]) ?? {};
   // Now and then, a user changes whether the second volume is saved.
   const [, second] = volumes;
@@ -49,7 +53,11 @@ const save: Wish = ({ state, repository, pick, random }) => {
   return { type: 'backupNow', name, target: repository.name, ...(random.below(4) === 0 ? { full: true } : {}) };
 };
 
-function create(view: View, volumes: Manifest['volumes'], of: Stored | undefined): Command {
+/**
+ * Restores a new VM from the backup `of`, or from a file if `of` is undefined. If the drawn name is taken, deletes that
+ * VM instead.
+ */
+function restoreAsNew(view: View, volumes: Manifest['volumes'], of: Stored | undefined): Command {
   const { state, pick, random } = view;
   const name = `back-${random.below(COPIES)}`;
   if (state.vm(name) !== undefined) return { type: 'vmDelete', name };
@@ -64,23 +72,23 @@ function create(view: View, volumes: Manifest['volumes'], of: Stored | undefined
   const spec = vmSpecSchema.parse({ vcpu: 1, memoryMib: 64, source, ...(hasMirrors && { failover: 'restart' }) });
   const after = pick(of === undefined ? (['start', 'stay'] as const) : (['start', 'stay', 'test'] as const)) ?? 'start';
   const uid = `b${random.below(2 ** 30)}`;
-  // Such a VM has its data on a host, but no assignment.
+  // A parked VM has its data on a host, but no assignment.
   const isParked = after === 'stay' && !hasMirrors && inForce(state, 8);
-  const asked = { name, uid, spec, on: anyHost(view), labels: [], after, ...(of && { of: named(of) }) };
+  const asked = { name, uid, spec, on: anyHost(view), labels: [], after, ...(of && { of: backupRef(of) }) };
   return { type: 'backupRestore', ...asked, ...(isParked && { dataOnly: true }) };
 }
 
-const restore: Wish = (view) => {
-  const all = own(view);
+const restore: RequestMaker = (view) => {
+  const all = ownBackups(view);
   const name = view.pick(all)?.vm;
   const newest = all.find(({ vm }) => vm === name);
   if (newest === undefined) return undefined;
   view.chose(newest);
-  return create(view, view.repository.snapshots.get(newest.id)?.volumes ?? [], newest);
+  return restoreAsNew(view, view.repository.snapshots.get(newest.id)?.volumes ?? [], newest);
 };
 
-const restoreInPlace: Wish = (view) => {
-  const backup = view.repository.snapshots.get(view.pick(own(view))?.id ?? '');
+const restoreInPlace: RequestMaker = (view) => {
+  const backup = view.repository.snapshots.get(view.pick(ownBackups(view))?.id ?? '');
   const vm = view.state.vm(backup?.vm);
   if (backup === undefined || vm === undefined) return undefined;
   const on = vm.assignment?.hostId ?? anyHost(view);
@@ -89,39 +97,42 @@ const restoreInPlace: Wish = (view) => {
     type: 'backupRestoreInPlace',
     name: vm.name,
     on,
-    of: named(backup),
+    of: backupRef(backup),
     atMs: backup.atMs,
     volumes,
     start: true,
   };
 };
 
-const fromFile: Wish = (view) => create(view, [{ name: 'data', sizeMib: 64, fsType: 'ext4' }], undefined);
+const fromFile: RequestMaker = (view) => restoreAsNew(view, [{ name: 'data', sizeMib: 64, fsType: 'ext4' }], undefined);
 
-const verify: Wish = (view) => {
-  const backup = view.pick(own(view));
+const verify: RequestMaker = (view) => {
+  const backup = view.pick(ownBackups(view));
   if (view.random.below(3) === 0) return { type: 'backupTargetVerify', on: anyHost(view), name: view.repository.name };
-  return backup && { type: 'backupVerify', on: anyHost(view), of: named(backup) };
+  return backup && { type: 'backupVerify', on: anyHost(view), of: backupRef(backup) };
 };
 
-/** Mostly one of the newest, which may be a last good one. */
-const remove: Wish = (view) => {
-  const backup = view.pick(own(view).slice(0, 4));
-  return backup && { type: 'backupDelete', on: anyHost(view), of: named(backup) };
+/** Deletes one of the four newest backups, which may be a VM's last good backup. */
+const remove: RequestMaker = (view) => {
+  const backup = view.pick(ownBackups(view).slice(0, 4));
+  return backup && { type: 'backupDelete', on: anyHost(view), of: backupRef(backup) };
 };
 
 /** A cancelled prune leaves its target as it is, so no user cancels one. */
-const cancel: Wish = ({ state, pick }) => {
+const cancel: RequestMaker = ({ state, pick }) => {
   const job = pick([...state.table('backup').all()].filter((one) => isActive(one) && one.type !== 'prune'));
   return job && { type: 'backupCancel', job: job.name };
 };
 
-const reschedule: Wish = ({ schedule: name, pick, random }) =>
+const reschedule: RequestMaker = ({ schedule: name, pick, random }) =>
   random.below(2) === 0
     ? { type: 'backupScheduleRemove', name }
     : { type: 'backupScheduleSet', name, changes: { keep: pick(KEEPS) ?? {} } };
 
-/** The two schedules may also copy into each other's target. */
+/**
+ * Draws a schedule's settings for copies, verification and test restores. The two schedules may also copy into each
+ * other's target.
+ */
 function maintenanceSettings({ state, schedule, pick, random }: View) {
   if (!inForce(state, 7)) return {};
   const copyTo = pick(
@@ -134,12 +145,12 @@ function maintenanceSettings({ state, schedule, pick, random }: View) {
   };
 }
 
-const changeMaintenance: Wish = (view) => {
+const changeMaintenance: RequestMaker = (view) => {
   const changes = { copyTo: null, verifyDays: null, testDays: null, ...maintenanceSettings(view) };
   return { type: 'backupScheduleSet', name: view.schedule, changes };
 };
 
-const WISHES = [
+const REQUEST_MAKERS = [
   save,
   save,
   restore,
@@ -157,14 +168,14 @@ const WISHES = [
   changeMaintenance,
 ];
 
-/** The next request. A missing target or schedule comes first. */
+/** Draws the next request. If a target or the schedule is missing, the request adds it. */
 export function nextRequest(view: View): Command | undefined {
   const { state, repository, schedule, pick } = view;
   const target = repository.name;
   const name = [target, OFFSITE].find((one) => state.table('backuptarget').get(one) === undefined);
   if (name !== undefined)
     return { type: 'backupTargetAdd', name, settings: { repository: `/${name}`, keyFile: '/key' } };
-  if (state.table('backupschedule').get(schedule) !== undefined) return pick(WISHES)?.(view);
+  if (state.table('backupschedule').get(schedule) !== undefined) return pick(REQUEST_MAKERS)?.(view);
   const settings = {
     target,
     select: {},

@@ -1,6 +1,7 @@
 /**
- * The parts of a run with backups. A night passes every few seconds, by a jump of all wall clocks. Single clocks jump
- * by years, targets fail, and another cluster shares the repositories. For every third seed, one target never answers.
+ * Adds backups to a simulated run. Every few seconds, all wall clocks jump by a day, so that the nightly schedules run.
+ * Single clocks jump by years, targets fail, and another cluster shares the repositories. For every third seed, one
+ * target never answers.
  */
 import type { Random } from '@n3x/core/base/random';
 import { dueMaintenance, dueTest } from '@n3x/core/machine/backup/maintenance-due';
@@ -32,7 +33,7 @@ const FAULT_MS = 2_000;
 const LASTS_MS = 4_000;
 const CONDITIONS: readonly Condition[] = ['full', 'refusing', 'silent', 'patchy'];
 
-/** Whether only time can bring the schedules on. */
+/** Whether the schedules have unfinished work that can proceed only after another night. */
 function needsNight(scene: BackupScene): boolean {
   const { state, wallMs } = scene;
   const schedules = [...state.table('backupschedule').all()];
@@ -49,12 +50,12 @@ export class BackupParts implements Parts {
   readonly #world: () => World;
   readonly #state: () => ClusterState | undefined;
   readonly #random: Random;
-  /** Those that answer at times. */
-  readonly #living: Repository[];
+  /** The repositories that answer at least sometimes. */
+  readonly #responsive: Repository[];
   #trace: Trace | undefined;
   #users: Asker<Command> | undefined;
-  /** The right wall clock, less the true time of the world. */
-  #rightMs = 0;
+  /** The offset of the correct wall clock from the world's virtual time. */
+  #wallOffsetMs = 0;
   /** The log index at which the faults have stopped. */
   #calmIndex: number | undefined;
 
@@ -68,7 +69,9 @@ export class BackupParts implements Parts {
     const vault = this.#drivers.repository('vault');
     const attic = this.#drivers.repository('attic');
     if (random.below(3) === 0) attic.condition = 'silent';
-    this.#living = [vault, attic, this.#drivers.repository(OFFSITE)].filter(({ condition }) => condition !== 'silent');
+    this.#responsive = [vault, attic, this.#drivers.repository(OFFSITE)].filter(
+      ({ condition }) => condition !== 'silent',
+    );
     for (const isWhole of [true, true, true, false]) {
       const id = this.#drivers.newId();
       const names = { vm: 'db-0', vmUid: 'd1', cluster: 'other', clusterId: '6'.repeat(32), schedule: SCHEDULES.vault };
@@ -84,7 +87,7 @@ export class BackupParts implements Parts {
   start(trace: Trace): void {
     const world = this.#world();
     this.#trace = trace;
-    this.#rightMs = (world.hosts[0]?.clock.wallMs ?? 0) - world.timeline.nowMs;
+    this.#wallOffsetMs = (world.hosts[0]?.clock.wallMs ?? 0) - world.timeline.nowMs;
     this.#users = new Asker(world, this.#random.fork('users'), trace, {
       name: 'backups',
       pauseMs: 300,
@@ -92,23 +95,23 @@ export class BackupParts implements Parts {
       text: ({ type, ...fields }) => `asks for ${type} ${JSON.stringify({ ...fields, spec: undefined })}`,
     });
     this.#users.start();
-    this.#often(NIGHT_MS, () => this.#night());
-    this.#often(FAULT_MS, () => this.#fault());
-    this.#often(FAULT_MS, () => this.#loseSnapshot());
+    this.#repeat(NIGHT_MS, () => this.#night());
+    this.#repeat(FAULT_MS, () => this.#fault());
+    this.#repeat(FAULT_MS, () => this.#loseSnapshot());
   }
 
   finish(): void {
     this.#users?.finish();
     this.#drivers.losesAnswers = false;
     this.#calmIndex = this.#state()?.index ?? 0;
-    for (const repository of this.#living) repository.condition = 'fine';
+    for (const repository of this.#responsive) repository.condition = 'fine';
     this.#setClocks();
   }
 
   whyNotSettled(state: ClusterState): string | undefined {
     if (this.#calmIndex === undefined) return undefined;
     const scene = this.#scene(state);
-    const untidy = () => this.#living.map((repository) => this.rules.whyNotTidy(repository)).find(Boolean);
+    const untidy = () => this.#responsive.map((repository) => this.rules.whyNotTidy(repository)).find(Boolean);
     return (
       whyJobsNotDone(scene) ??
       whySchedulesNotDone(scene) ??
@@ -120,7 +123,7 @@ export class BackupParts implements Parts {
 
   #scene(state: ClusterState): BackupScene {
     const isFresh: BackupScene['isFresh'] = (backup) => this.rules.indexOf(backup) > (this.#calmIndex ?? 0);
-    const wallMs = this.#rightMs + this.#world().timeline.nowMs;
+    const wallMs = this.#wallOffsetMs + this.#world().timeline.nowMs;
     return { state, wallMs, isFresh, repository: (name) => this.#drivers.repository(name) };
   }
 
@@ -138,10 +141,10 @@ export class BackupParts implements Parts {
     });
   }
 
-  #often(meanMs: number, step: () => void): void {
+  #repeat(meanMs: number, step: () => void): void {
     this.#world().timeline.after(meanMs / 2 + this.#random.below(meanMs), () => {
       step();
-      this.#often(meanMs, step);
+      this.#repeat(meanMs, step);
     });
   }
 
@@ -149,44 +152,52 @@ export class BackupParts implements Parts {
     this.#trace?.record({ type: 'note', text });
   }
 
+  /** Resets all wall clocks to the correct time. */
   #setClocks(): void {
     const { hosts, timeline } = this.#world();
-    for (const { clock } of hosts) clock.jumpWall(this.#rightMs + timeline.nowMs - clock.wallMs);
+    for (const { clock } of hosts) clock.jumpWall(this.#wallOffsetMs + timeline.nowMs - clock.wallMs);
     this.rules.long.clocksJumped(false);
   }
 
-  /** After the faults, nights pass only while a schedule still needs one. */
+  /**
+   * Advances all wall clocks by a day. After the faults have ended, it does so only while a schedule still needs
+   * another night.
+   */
   #night(): void {
     const state = this.#state();
     const isCalm = this.#calmIndex !== undefined;
     const scene = isCalm && state !== undefined ? this.#scene(state) : undefined;
     if (scene !== undefined && !needsNight(scene)) return;
     this.#note('a day passes');
-    this.#rightMs += DAY_MS;
+    this.#wallOffsetMs += DAY_MS;
     this.rules.long.night();
     for (const { clock } of this.#world().hosts) clock.jumpWall(DAY_MS);
     if (isCalm) this.#setClocks();
   }
 
-  /** The snapshot of a running guest may end with that guest's process. */
+  /**
+   * Deletes the snapshot of a random backup job, because the snapshot of a running guest may vanish with that guest's
+   * process.
+   */
   #loseSnapshot(): void {
     const state = this.#state();
     if (state === undefined || this.#calmIndex !== undefined || !inForce(state, 8)) return;
     const jobs = activeJobs(state).filter(({ type }) => type === 'backup');
     const { name = '', hostId = 0, snapshot = '' } = jobs[this.#random.below(Math.max(1, jobs.length))] ?? {};
     const { volumes, loop } = this.#world().hostById(hostId) ?? {};
-    // Until its host has applied the report, it would take the snapshot again.
+    // Wait until the host has applied its report of the snapshot. Before that, it would just take the snapshot again.
     const isTaken = loop?.state.table('snapshot').get(snapshot)?.moment !== undefined;
     if (!isTaken || !volumes?.disk.snapshots.delete(snapshot)) return;
     this.#note(`snapshot ${snapshot} of job ${name} vanishes`);
     volumes.onMount?.();
   }
 
+  /** Injects one temporary fault: a target fails, another cluster locks a repository, or clocks jump by years. */
   #fault(): void {
     if (this.#calmIndex !== undefined) return;
     const random = this.#random;
     const { hosts, timeline } = this.#world();
-    const repository = this.#living[random.below(this.#living.length)];
+    const repository = this.#responsive[random.below(this.#responsive.length)];
     const kind = random.below(CONDITIONS.length + 3);
     const condition = CONDITIONS[kind];
     let repair = (): void => this.#setClocks();

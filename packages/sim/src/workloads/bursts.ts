@@ -1,7 +1,7 @@
-/** Users who change more than the thin link of one agent can carry. */
+/** Simulates bursts of changes that exceed the bandwidth of one agent's slow link. */
 
 import type { Random } from '@n3x/core/base/random';
-import { builtInFigures } from '@n3x/core/model/host/link-profile';
+import { builtInParams } from '@n3x/core/model/host/link-profile';
 import { UNDISTURBED } from '../checkers/single-faults.ts';
 import { Violation } from '../world/observer.ts';
 import type { SimulatedHost } from '../world/simulated-host.ts';
@@ -13,7 +13,7 @@ const PAUSE_MS = 3_000;
 const CLIENTS = 64;
 const CHANGES = 400;
 const NOTE_CHARACTERS = 3_000;
-/** Range of the thin link, in kB/s. */
+/** Range of the slow link's bandwidth, in kB/s. */
 const THIN = { least: 50, most: 200 };
 /** Time limits in ms for a change of a burst, and for a change of another user meanwhile. */
 const LIMIT_MS = { burst: 60_000, other: 1_000 };
@@ -23,7 +23,10 @@ interface Counts {
   lateChanges: number;
 }
 
-/** One burst at a time, through any other host. */
+/**
+ * Sends one burst at a time, through any host except the one with the slow link. During a burst, another user sends
+ * small changes.
+ */
 class Bursts extends Recurring {
   readonly #counts: Counts;
   #sequence = 0;
@@ -34,7 +37,7 @@ class Bursts extends Recurring {
     super(world, random, PAUSE_MS);
     this.#counts = counts;
     const bytesPerSecond = 1_000 * (THIN.least + random.below(THIN.most - THIN.least));
-    world.network.shape(world.hosts.at(-1)?.id ?? 0, { ...builtInFigures('default'), bytesPerSecond });
+    world.network.shape(world.hosts.at(-1)?.id ?? 0, { ...builtInParams('default'), bytesPerSecond });
   }
 
   protected step(): void {
@@ -67,7 +70,10 @@ class Bursts extends Recurring {
   }
 }
 
-/** Without faults, a burst must cost no host its lease, and must not keep other users waiting. */
+/**
+ * Adds bursts to a run. Without faults (`isCalm`), a burst must cost no host its lease, and must not keep other users
+ * waiting.
+ */
 export function burstParts(world: () => World, random: Random, isCalm: boolean): Parts {
   const counts = { burstChanges: 0, lateChanges: 0 };
   let bursts: Bursts | undefined;

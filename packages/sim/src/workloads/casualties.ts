@@ -1,6 +1,6 @@
 /**
- * Machines that fail permanently, one after the other, while others can replace them. This tests that the voters
- * recover. Nobody removes the failed hosts, and new machines join.
+ * Kills machines permanently, one after the other, as long as other hosts can replace them. This tests that the set of
+ * voters recovers. Nobody removes the failed hosts, and new machines join.
  */
 import type { Random } from '@n3x/core/base/random';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -52,16 +52,16 @@ export class Casualties extends Recurring {
       return [{ host, membership: member.membership }];
     });
     // The voters must have recovered from the last failure. If no host can take over, a new machine must join.
-    const due = state()?.cluster?.settings.voters ?? 0;
+    const wantedVoters = state()?.cluster?.settings.voters ?? 0;
     const voterIsDead = members.some(({ id, membership }) => membership === 'voter' && world.hostById(id)?.isRetired);
-    if (living.length < due) join();
-    if (voterIsDead || living.length < due) return;
+    if (living.length < wantedVoters) join();
+    if (voterIsDead || living.length < wantedVoters) return;
     const candidates = living.filter(({ membership }) => membership === wanted);
     const victim = candidates[random.below(Math.max(1, candidates.length))]?.host;
     if (victim === undefined || !mayLose(victim)) return;
     this.#dead++;
     trace.record({ type: 'note', text: `${victim.name} dies for good` });
     victim.wipe();
-    if (living.length <= due + 1 || random.below(2) === 0) join();
+    if (living.length <= wantedVoters + 1 || random.below(2) === 0) join();
   }
 }

@@ -21,7 +21,7 @@ import {
 const TIMEOUT_MS = 5_000;
 /** How long a client waits for an answer before it tries another host, in ms. A stalled host sends none. */
 const PATIENCE_MS = 6_000;
-/** How many of a hundred attempts are aborted early, and after how many ms at most. */
+/** Percentage of attempts that the client aborts early, and the maximum time in ms until it does. */
 const BROKEN_OFF_PERCENT = 2;
 const BROKEN_OFF_MS = 2_000;
 /** Pause before another host is tried, in ms. */
@@ -208,9 +208,9 @@ class Attempts {
         this.#isUnknown ||= isUnknown;
         this.#retry();
       });
-    const answered = (answer: Answer): void => close(() => this.#over(answer, host?.name ?? ''));
-    const leave = host === undefined ? undefined : this.#send(host, answered, failed);
-    if (leave === undefined) {
+    const answered = (answer: Answer): void => close(() => this.#finish(answer, host?.name ?? ''));
+    const cancel = host === undefined ? undefined : this.#send(host, answered, failed);
+    if (cancel === undefined) {
       // No host accepted it, so it had no effect.
       failed(false);
       return;
@@ -218,12 +218,12 @@ class Attempts {
     const brokenOff = this.#random.below(100) < BROKEN_OFF_PERCENT;
     this.#all.world.timeline.after(brokenOff ? this.#random.below(BROKEN_OFF_MS) : PATIENCE_MS, () => {
       if (!isOpen) return;
-      leave();
+      cancel();
       failed(true);
     });
   }
 
-  /** Any running host. Every fourth time, the same one as before. */
+  /** Picks a random running host. In one of four cases, it keeps the host of the previous attempt. */
   #choose(): SimulatedHost | undefined {
     const up = this.#all.world.hosts.filter((host) => host.isUp);
     const again = this.#random.below(4) === 0 && this.#last?.isUp === true;
@@ -231,6 +231,10 @@ class Attempts {
     return this.#last;
   }
 
+  /**
+   * Sends the operation to a host. Returns a function that cancels the wait for the answer, or undefined if the host
+   * did not accept the request.
+   */
   #send(
     host: SimulatedHost,
     answered: (answer: Answer) => void,
@@ -259,10 +263,10 @@ class Attempts {
       return;
     }
     // An unanswered read is irrelevant. So is a write that every host has rejected without effect.
-    this.#over(this.#isUnknown ? undefined : { type: 'none' }, '');
+    this.#finish(this.#isUnknown ? undefined : { type: 'none' }, '');
   }
 
-  #over(answer: Answer | undefined, host: string): void {
+  #finish(answer: Answer | undefined, host: string): void {
     this.#isOver = true;
     this.#done(answer, host);
   }

@@ -1,4 +1,7 @@
-/** Users who clone and rename VMs. They have few names, so one VM often gets the name that another has just given up. */
+/**
+ * Draws the requests of users who clone and rename VMs. There are few names, so a VM often gets the name that another
+ * VM has just given up.
+ */
 
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
@@ -17,7 +20,7 @@ interface View {
   readonly random: Random;
 }
 
-/** Usually a free one. */
+/** Draws a name for a VM, usually one that is free. */
 function newName({ state, pick, random }: View): string {
   const names = Array.from({ length: NAMES }, (_, at) => `db-${at}`);
   return pick(random.below(8) === 0 ? names : names.filter((name) => state.vm(name) === undefined)) ?? 'db-0';
@@ -45,7 +48,7 @@ export function rename(view: View): Command {
   return { type: 'vmRename', name: view.vm.name, to: newName(view) };
 }
 
-/** Makes room for the next clone. */
+/** Deletes the VM if the maximum number of VMs is reached, so that the next clone is possible. */
 export function discard({ state, vm }: View): Command | undefined {
   return state.vmCount < VMS_MAX ? undefined : { type: 'vmDelete', name: vm.name };
 }

@@ -14,10 +14,13 @@ import { HOLD_SECONDS } from './networks.ts';
 /** The collections. They share a few names, and the quota of one project. */
 export const COLLECTIONS = ['red', 'blue'] as const;
 
-/** A VM has at most so many volumes here. */
+/** Maximum number of volumes of a VM in this workload. */
 const VOLUMES_MAX = 4;
 
-/** Files of a collection, as a user may have edited them. They name the volumes of `state`, and sometimes further ones. */
+/**
+ * Draws the files of a collection, as a user may have edited them. They declare the volumes that exist in `state`, and
+ * sometimes further volumes.
+ */
 export function randomFiles(random: Random, collection: string, state: ClusterState): PlanRequest {
   const oneIn = (count: number): boolean => random.below(count) === 0;
   const volumesOf = (name: string, first: readonly object[]): object[] => {

@@ -1,4 +1,7 @@
-/** Links slow down so gradually that no heartbeat is missed. That hits the leader, one other voter, or all hosts. */
+/**
+ * Simulates congestion: links slow down so gradually that no heartbeat is missed. It affects the leader, one other
+ * voter, or all hosts.
+ */
 
 import type { Random } from '@n3x/core/base/random';
 import { UNDISTURBED } from '../checkers/single-faults.ts';
@@ -8,11 +11,14 @@ import type { World } from '../world/world.ts';
 import type { Parts } from './parts.ts';
 
 const BEGINS_MS = 5_000;
-/** A link grows by `byMs` each way in each step. */
+/** In each step, a link's latency grows by `byMs` in each direction. */
 const STEPS = { count: 72, everyMs: 500, byMs: 12.5 };
 const VICTIMS = ['leader', 'leader', 'follower', 'all'] as const;
 
-/** Without other faults, a slow leader freezes no VM of other hosts. The other cases cause no election. */
+/**
+ * Adds congestion to a run. Without other faults (`isCalm`), it checks that a slow link freezes no VM on other hosts,
+ * and that only a slow leader causes an election.
+ */
 export function congestionParts(world: () => World, random: Random, isCalm: boolean): Parts {
   const counts = { slowLeadersReplaced: 0, leadersKept: 0 };
   const victim = VICTIMS[random.below(VICTIMS.length)];

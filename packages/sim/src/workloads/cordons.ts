@@ -8,7 +8,10 @@ import type { Workload } from './operation.ts';
 
 type Cordon = Extract<Command, { type: 'hostSet' }>;
 
-/** Starts them if the workload has them. They begin once there are some VMs. */
+/**
+ * Creates these users, and starts them if the workload asks for cordons. They act only once there are at least three
+ * VMs.
+ */
 export function startCordons(workload: Workload, world: World, random: Random, trace: Trace): Asker<Cordon> {
   const users = new Asker<Cordon>(world, random, trace, {
     name: 'cordon',

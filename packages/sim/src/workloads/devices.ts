@@ -1,4 +1,6 @@
-/** The parts of a run with devices: an admin who maps little hardware, and more VMs than can have it. */
+/**
+ * Adds devices to a simulated run: an admin maps a few pieces of hardware, and more VMs ask for them than can get one.
+ */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -22,7 +24,7 @@ type Asked = Extract<
   { type: 'deviceMap' | 'deviceDelete' | 'vmCreate' | 'vmUpdate' | 'vmDelete' | 'vmSetPower' }
 >;
 
-/** `gpu` and `card` compete for two slots. */
+/** Draws the mapping of a device on a host. `gpu` and `card` compete for two PCI addresses. */
 function mappingOf(name: string, host: string, random: Random): Mapping {
   if (name === 'films') return { type: 'folder', host, path: '/srv/films' };
   if (name === 'stick') return { type: 'usb', host, id: '10c4:ea60', serial: '1' };
@@ -38,7 +40,7 @@ function choose(state: ClusterState, pick: Pick, random: Random): Asked {
     if (missing === undefined && kind === 0) return { type: 'deviceDelete', name, host };
     return { type: 'deviceMap', name, mapping: mappingOf(name, host, random), replace: true };
   }
-  // Nothing is placed on a lost host, so only a VM that has stayed there can ask for a frozen guest's device.
+  // No VM is placed on a lost host. So only a VM that has stayed there can ask for the device of a frozen guest.
   const stranded = [...state.vms()].filter(
     ({ name, assignment }) => STAYING.test(name) && state.host(assignment?.hostId)?.reachable === false,
   );

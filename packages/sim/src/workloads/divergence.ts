@@ -1,4 +1,8 @@
-/** One record changes on the leader, on another host, or on all agents. An operator gives the named hosts a fresh state. */
+/**
+ * Simulates diverging states. It alters one record outside the log, on the leader, on another host, or on all agents.
+ * The cluster's comparison of states must name those hosts, and a simulated operator then resyncs them, which replaces
+ * their state.
+ */
 import { assert } from '@n3x/core/base/assert';
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
@@ -18,7 +22,7 @@ import type { Parts } from './parts.ts';
 
 const ALTER_WITHIN_MS = 5_000;
 const NAMED_WITHIN_MS = 60_000;
-/** Time in ms for which a disk holds up the write of a fresh state. */
+/** Time in ms for which a disk delays the write of a resynced state. */
 const STALL_MS = 300;
 
 function clusterIn(bytes: Uint8Array): Cluster {
@@ -31,7 +35,10 @@ function hasAlteredState(host: SimulatedHost | undefined): boolean {
   return isAltered(host?.loop?.state.cluster);
 }
 
-/** Without other faults, the comparison has a minute, and `SingleFaults` checks that no VM is disturbed. */
+/**
+ * Adds divergence to a run. Without other faults, the comparison must find the altered hosts within a minute, and
+ * `SingleFaults` checks that no VM is disturbed.
+ */
 export class DivergenceParts implements Parts {
   readonly #counts = { statesAltered: 0, leadersAltered: 0, divergencesNamed: 0, resyncs: 0, resyncsInterrupted: 0 };
   readonly rules: Parts['rules'] = {
@@ -49,7 +56,8 @@ export class DivergenceParts implements Parts {
   readonly #random: Random;
   readonly #isCalm: boolean;
   readonly #mayCrash: boolean;
-  readonly #unnamed = new Set<SimulatedHost>();
+  /** The altered hosts that no comparison has found yet. */
+  readonly #undetected = new Set<SimulatedHost>();
 
   constructor(world: () => World, random: Random, isCalm: boolean, mayCrash: boolean) {
     this.#world = world;
@@ -67,7 +75,7 @@ export class DivergenceParts implements Parts {
     world.timeline.after(this.#random.below(ALTER_WITHIN_MS), () => {
       for (const host of this.#victims()) this.#alter(host, trace);
       world.timeline.after(NAMED_WITHIN_MS, () => {
-        const [missed] = this.#unnamed;
+        const [missed] = this.#undetected;
         if (this.#isCalm && missed !== undefined)
           throw new Violation(DIVERGENCE_NAMED, `the state of ${missed.name} has differed for a minute, unnoticed`);
       });
@@ -81,7 +89,7 @@ export class DivergenceParts implements Parts {
   }
 
   finish(): void {
-    // The operator stays, because a comparison can take longer than the load.
+    // The operator keeps working, because a comparison can take longer than the load.
   }
 
   whyNotSettled(state: ClusterState): string | undefined {
@@ -108,12 +116,15 @@ export class DivergenceParts implements Parts {
     state.seal([[CLUSTER_KEY, cluster]]);
     host.disk.alter(CLUSTER_KEY, (bytes) => encodeRecord(altered(clusterIn(bytes))));
     trace.record({ type: 'note', text: `a record changes on ${host.name}` });
-    this.#unnamed.add(host);
+    this.#undetected.add(host);
     this.#counts.statesAltered++;
     if (host === this.#world().leader) this.#counts.leadersAltered++;
   }
 
-  /** Without a majority, the operator finds out which server is right. If none is, any must do. */
+  /**
+   * Returns the operator's resync requests. If no majority has outvoted a host, the operator names a server with an
+   * unaltered state as the source, or any server if all are altered.
+   */
   #requests(state: ClusterState): Extract<Command, { type: 'hostResync' }>[] {
     const hosts = [...state.hosts()];
     const isWrong = (id: number): boolean => hasAlteredState(this.#world().hostById(id));
@@ -128,7 +139,7 @@ export class DivergenceParts implements Parts {
     });
   }
 
-  /** The write of a fresh state is slow, and the power may fail before its end. */
+  /** Delays the write of a resynced state, and sometimes cuts the power before the write ends. */
   #disturb(id: number): void {
     const host = this.#world().hostById(id);
     if (host === undefined) return;
@@ -144,10 +155,14 @@ export class DivergenceParts implements Parts {
     });
   }
 
+  /**
+   * Counts detected divergences and resyncs. Checks that a host reports a resync only once the new state is on its
+   * disk.
+   */
   #applied(command: Command): void {
     if (command.type === 'hostStatesCompared') {
-      for (const host of this.#unnamed) {
-        if (command.differingIds.includes(host.id) && this.#unnamed.delete(host)) this.#counts.divergencesNamed++;
+      for (const host of this.#undetected) {
+        if (command.differingIds.includes(host.id) && this.#undetected.delete(host)) this.#counts.divergencesNamed++;
       }
     }
     if (command.type !== 'hostResynced') return;

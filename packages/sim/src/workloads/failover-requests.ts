@@ -1,6 +1,6 @@
 /**
- * Users who ask for failovers with data, often at a bad moment: while the VM may still run, with an older replica,
- * without accepting the loss, or long after they have looked at the cluster.
+ * Simulates users who ask for failovers with data, often at a bad moment: while the VM may still run, with an older
+ * replica, without accepting the loss, or long after they have looked at the cluster.
  */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
@@ -24,7 +24,7 @@ export class FailoverRequests {
   readonly #stops: boolean;
   #turn = 0;
 
-  /** With `stops`, they stop a VM first, even if its host cannot hear that. */
+  /** With `stops`, the users stop a VM first, even if its host is unreachable. */
   constructor(random: Random, stops = false) {
     this.#random = random;
     this.#stops = stops;
@@ -42,14 +42,17 @@ export class FailoverRequests {
     return [late, isHeld ? undefined : command].filter((one) => one !== undefined);
   }
 
-  /** It names any snapshot that was made as a replica of the VM, even if no other host has it. */
+  /**
+   * Draws a failover request. It names any snapshot that was made as a replica of the VM, even if no other host holds
+   * that snapshot.
+   */
   #request(state: ClusterState, vm: Vm, pick: Pick): Command | undefined {
     if (this.#stops && vm.power === 'running') return { type: 'vmSetPower', name: vm.name, power: 'stopped' };
     const lines = vmVolumes(vm).map(lineOf);
-    const rounds = [...state.table('snapshot').all()].filter(
+    const replicas = [...state.table('snapshot').all()].filter(
       ({ purpose, parts }) => purpose === 'replica' && parts.some(({ line }) => lines.includes(line)),
     );
-    const snapshot = pick(rounds)?.id;
+    const snapshot = pick(replicas)?.id;
     if (snapshot === undefined) return undefined;
     const host = this.#random.below(4) === 0 ? pick([...state.hosts()])?.name : undefined;
     const accepts = this.#random.below(4) < (vm.spec.maxLossSeconds === undefined ? 3 : 1);

@@ -1,4 +1,7 @@
-/** The twin of the standby port, for the guests of commits. The garbage collector takes whatever a machine does not hold. */
+/**
+ * Simulates the standby port, which builds the guests of a follow's commit in advance. A machine keeps a build only
+ * while it has a garbage collector root for it.
+ */
 import type { Random } from '@n3x/core/base/random';
 import type { LoopInput } from '@n3x/core/loop/input';
 import type { DriverOutcome } from '@n3x/core/ports/driver';
@@ -13,7 +16,7 @@ import type { World } from '../world/world.ts';
 const BUILD_MS = 1_500;
 const OTHER_MS = 10;
 
-/** The roots of one machine, by the name of the VM: what each stands for, and its store path. */
+/** The garbage collector roots of one machine, by VM name: the runner that each root stands for, and its store path. */
 type Roots = Map<string, { readonly runner: string; readonly path: string }>;
 
 /** The standby ports of all daemons. */
@@ -29,7 +32,7 @@ export class AheadBuilds {
     this.#branch = branch;
   }
 
-  /** Whether the machine with this id holds this edition of a VM. */
+  /** Whether the machine with this id holds this edition (a named build) of a VM. */
   has(hostId: number, vm: string, edition: string | undefined): boolean {
     const host = this.#world().hostById(hostId);
     return editionIn((host && this.#roots.get(host)?.get(vm)?.path) ?? '') === edition;

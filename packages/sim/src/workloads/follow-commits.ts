@@ -1,4 +1,7 @@
-/** The commits that users push, and the declarations that they evaluate to. */
+/**
+ * Generates the commits that simulated users push to a followed branch, and the declarations that these commits
+ * evaluate to.
+ */
 import { type Declaration, declarationSchema } from '@n3x/core/api/collection-routes';
 import type { Random } from '@n3x/core/base/random';
 import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm/vm';
@@ -8,9 +11,9 @@ import { KERNELS, SOUND } from '../world/simulated-system.ts';
 
 const VMS = ['app', 'db', 'job', 'mail'];
 const SET = 'web';
-/** A VM that stays down once it has ended. */
-const UNGUARDED = 'job';
-/** How the names of systems begin. A `risky` one misbehaves on some hosts. */
+/** The VM whose restart policy is `never`. */
+const NO_RESTART_VM = 'job';
+/** Prefixes of the names of hosts' systems. A `risky` system misbehaves on some hosts. */
 const SYSTEMS = [SOUND, SOUND, KERNELS.good, KERNELS.good, KERNELS.good, 'risky', 'risky', KERNELS.noGuests];
 
 /** The spec of a VM, or the template of a set. */
@@ -25,7 +28,7 @@ export function specOf(name: string, { edition, flaw, tag, host }: DeclaredGuest
     labels: { tag },
     readyTimeoutSeconds: 8,
     ...(host !== undefined && { placement: { host } }),
-    ...(name === UNGUARDED && { restart: { policy: 'never' } }),
+    ...(name === NO_RESTART_VM && { restart: { policy: 'never' } }),
   });
 }
 
@@ -50,12 +53,12 @@ export class Author {
     this.#random = random;
   }
 
-  /** An edition that nobody has used. */
+  /** Returns an unused edition, which is the name of one build of a guest. */
   newEdition(): string {
     return `edition-${++this.#serial}`;
   }
 
-  /** Pushes something, sometimes with force. `hosts` are the names of the members. Returns the head. */
+  /** Pushes a random change, sometimes as a force push. `hosts` are the names of the members. Returns the new head. */
   push(hosts: readonly string[]): Commit {
     const { head } = this.#branch;
     const isForced = head?.parent !== undefined && this.#oneIn(6);
@@ -99,7 +102,10 @@ export class Author {
     return new Map(names.map((name) => [name, guest(name)]));
   }
 
-  /** The same content without anything that may fail. */
+  /**
+   * Returns the content with every flawed guest and risky system replaced by a sound one. Without content, returns the
+   * initial guests.
+   */
   #repaired(content: Content | undefined): Content {
     if (content === undefined) return { guests: this.#newGuests([...VMS.slice(0, 3), SET]), systems: new Map() };
     const guests = [...content.guests].map(([name, one]): [string, DeclaredGuest] => [

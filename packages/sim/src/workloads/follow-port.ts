@@ -1,6 +1,7 @@
 /**
- * The twin of the follow port. It plans with the code of the core, and sends each request through its host with the
- * follow's stamp and permit, as n3xd does. Some requests arrive late or twice, also when their host no longer leads.
+ * Simulates the follow port. Like n3xd, it plans with the core's code, and sends each request through its host with a
+ * permit that names the commit and the version of the follow. Some requests arrive late or twice, even when their host
+ * no longer leads.
  */
 import { ERROR_CODES, type ErrorBody, N3xError } from '@n3x/core/base/errors';
 import type { Random } from '@n3x/core/base/random';
@@ -26,7 +27,9 @@ import { declarationsOf } from './follow-commits.ts';
 
 /** The collection that the commits declare. */
 const COLLECTION = 'home';
-/** Longest times in ms: of each half of a fetch or an evaluation, of each stage of a request, and of a late stage. */
+/**
+ * Maximum times in ms: of each half of a fetch or an evaluation, of each stage of a request, and of a delayed stage.
+ */
 const GIT_MS = 600;
 const STAGE_MS = 30;
 const LATE_MS = 10_000;
@@ -35,20 +38,26 @@ const ANSWER_MS = 5_000;
 /** Time in ms until a stalled process is tried again. */
 const STALL_POLL_MS = 100;
 
-const AWAY: FollowOutcome = { type: 'failed', message: 'the Git server is away', retriable: true };
+const GIT_SERVER_DOWN: FollowOutcome = { type: 'failed', message: 'the Git server is away', retriable: true };
 const NO_ANSWER = refused({ code: ERROR_CODES.timeout, message: 'the log has not answered' });
 
 function refused(error: ErrorBody): FollowOutcome {
   return { type: 'refused', error };
 }
 
-/** The command that the API makes of a request, by a later state. Undefined when there is nothing to do. */
+/**
+ * Converts a request to a command as the API would, using the state at the time of handling. Returns undefined when
+ * there is nothing to do.
+ */
 type Handler = (state: ClusterState) => RoutedCommand | undefined;
 
 /** One action in one run of a daemon. */
 interface Job {
   readonly host: SimulatedHost;
-  /** Runs `work` after a delay, unless the daemon has ended. A refusal that it throws ends the action. */
+  /**
+   * Runs `work` after a delay, unless the daemon has stopped. If `work` throws an `N3xError`, the action ends as
+   * refused.
+   */
   later(delayMs: number, work: (state: ClusterState) => void): void;
   end(outcome: FollowOutcome): void;
 }
@@ -64,7 +73,7 @@ export class FollowPorts {
   readonly #activating: (host: ObservedHost, change: SystemChange) => void;
   #serial = 0;
 
-  /** `activating` is told when a machine begins to change its system. */
+  /** `activating` is called when a machine begins to change its system. */
   constructor(
     world: () => World,
     random: Random,
@@ -91,6 +100,7 @@ export class FollowPorts {
     };
   }
 
+  /** Wraps a host's system port, so that it builds the system that the commit declares for that host. */
   #system(host: ObservedHost, machine: SystemPort): SystemPort {
     return {
       cancel: (token) => machine.cancel(token),
@@ -151,7 +161,7 @@ export class FollowPorts {
     job.later(this.#random.below(GIT_MS), (state) => {
       const asked = () =>
         action.type === 'plan' ? this.#plan(state, action.follow, action.commit) : this.#fetch(action.follow);
-      const outcome = this.#branch.isAway ? AWAY : asked();
+      const outcome = this.#branch.isAway ? GIT_SERVER_DOWN : asked();
       job.later(this.#random.below(this.#isUnlucky() ? LATE_MS / 4 : GIT_MS), () => job.end(outcome));
     });
   }
@@ -198,7 +208,10 @@ export class FollowPorts {
     };
   }
 
-  /** The API reads the present state first. A cancelled request goes on. */
+  /**
+   * Handles a request as the API does: a linearizable read first, then the command. Cancelling the action does not stop
+   * the request.
+   */
   #request(job: Job, follow: Changing, handler: Handler, withinMs = STAGE_MS): void {
     job.later(this.#random.below(withinMs), () => {
       job.host.read(ANSWER_MS, (read) => {

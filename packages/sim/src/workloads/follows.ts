@@ -1,6 +1,7 @@
 /**
- * The parts of a run with a follow: a branch, users who push to it and interfere, and clocks that jump to the edges of the
- * window. When the faults have ended, the users give the follow what it waits for, and repair a head that has failed.
+ * Adds a follow to a simulated run: a branch, users who push to it and interfere, and clocks that jump to the edges of
+ * the follow's window for reboots and restarts. When the faults have ended, the users give the follow what it waits
+ * for, and repair a head that has failed.
  */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
@@ -26,17 +27,20 @@ const DAY_MS = 24 * HOUR_MS;
 const PUSH_MS = 14_000;
 const JUMP_MS = 12_000;
 const OUTAGE_MS = 60_000;
-/** Maximum number of tries of the last commit. A guest may still fall ill, and a host remembers a system that a fault has cut short. */
+/**
+ * Maximum number of attempts to deploy the last commit. A guest may still become unhealthy, and a host remembers a
+ * system whose activation a fault has interrupted.
+ */
 const TRIES_MAX = 3;
 
-/** The approval that `follow show` asks for. */
+/** Returns the approval that `follow show` asks for, if any. */
 function approval(state: ClusterState, follow: Follow): Command[] {
   const next = isChanging(follow) ? nextOf(state, follow) : undefined;
   const isAsked = (next?.type === 'wait' && next.on === 'approval') || lastFailure(follow)?.result === 'rewritten';
   return isAsked ? [{ type: 'followApprove', name, commit: follow.head ?? '' }] : [];
 }
 
-/** The command that creates the follow. Without `rollback`, it has the default. */
+/** Returns the command that creates the follow. Without `rollback`, the follow uses the default. */
 export function creation(random: Random, rollback?: FollowSettings['rollback']): Command {
   const time = (hour: number) => `${String(hour).padStart(2, '0')}:00`;
   const days = (['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun'] as const).slice();
@@ -56,7 +60,7 @@ export function creation(random: Random, rollback?: FollowSettings['rollback']):
 export class FollowParts implements Parts {
   readonly rules: FollowRules;
   readonly observer: FollowRules;
-  /** A commit may have to fail and go back, before the head and then its repair are deployed. */
+  /** A commit may first have to fail and be rolled back. Only then are the head and its repair deployed. */
   readonly settleMs = 450_000;
   readonly #branch = new SimulatedBranch();
   readonly #world: () => World;
@@ -99,7 +103,7 @@ export class FollowParts implements Parts {
         this.#branch.isAway = false;
       });
     });
-    // They go on after the faults.
+    // These users keep acting after the faults have ended.
     new Asker(this.#world(), this.#random, trace, {
       name: 'follower',
       pauseMs: 1_000,
@@ -137,7 +141,10 @@ export class FollowParts implements Parts {
     });
   }
 
-  /** Hours pass on all hosts, until the leader's clock is `beforeMs` short of opening or closing the window. */
+  /**
+   * Advances the wall clocks of all hosts until the leader's clock is `beforeMs` short of opening or closing the
+   * window.
+   */
   #jumpToEdge(beforeMs: number): void {
     const { leader, hosts } = this.#world();
     if (leader === undefined) return;
@@ -152,7 +159,7 @@ export class FollowParts implements Parts {
     const follow = state.table('follow').get(name);
     if (follow === undefined)
       return [creation(this.#random, pick([undefined, undefined, inForce(state, 8) ? 'all' : undefined]))];
-    if (this.#stage !== 'load') return this.#help(state, follow);
+    if (this.#stage !== 'load') return this.#helpToFinish(state, follow);
     const kind = this.#random.below(100);
     if (kind < 25) return follow.paused ? [{ type: 'followResume', name }] : approval(state, follow);
     if (kind < 29) return [{ type: 'followPause', name }];
@@ -162,6 +169,10 @@ export class FollowParts implements Parts {
     return kind < 43 ? this.#byHand(state, follow, pick) : [];
   }
 
+  /**
+   * Draws manual changes that interfere with the follow: aborting its rollout, or deleting, updating, starting or
+   * stopping VMs.
+   */
   #byHand(state: ClusterState, { change }: Follow, pick: Pick): Command[] {
     const vms = [...state.vms()].filter(({ memberOf }) => memberOf === undefined);
     const stopped = vms.filter(({ power }) => power === 'stopped');
@@ -179,7 +190,11 @@ export class FollowParts implements Parts {
     return (kind < 7 ? vms : [vm]).map((one) => ({ type: 'vmSetPower', name: one.name, power: 'stopped' }));
   }
 
-  #help(state: ClusterState, follow: Follow): Command[] {
+  /**
+   * After the faults, returns the commands that help the follow to finish. It also opens the window, and pushes a
+   * repair if the head has failed.
+   */
+  #helpToFinish(state: ClusterState, follow: Follow): Command[] {
     const { leader } = this.#world();
     if (leader !== undefined && !isInWindow(leader.clock.wallMs)) this.#jumpToEdge(0);
     if (follow.paused) return [{ type: 'followResume', name }];

@@ -1,6 +1,6 @@
 /**
- * A history in the format of external checkers (Jepsen's, as JSON): one line for every invocation and one for its end,
- * in the order of their occurrence. `docs/internals/simulation.md` describes it.
+ * Converts a history to the format of external checkers (Jepsen's, as JSON): one line for every invocation and one for
+ * its end, in the order of their occurrence. `docs/internals/simulation.md` describes the format.
  */
 import type { Recorded } from './history.ts';
 
@@ -21,7 +21,7 @@ export interface HistoryLine {
   readonly request: string;
 }
 
-/** Clients have numbers below this. A client's later processes are this far apart. */
+/** Client numbers are below this value. Each further process of a client adds it to the process number. */
 const PROCESSES_APART = 1_000;
 
 /** The lines of a history. Operations that never ended have no second line. */
@@ -37,12 +37,13 @@ export function historyLines(objects: ReadonlyMap<string, readonly Recorded[]>):
     .map(({ recorded, isEnd }) => (isEnd ? endLine(recorded, processes) : beginLine(recorded, processes)));
 }
 
-/** Numbers for processes, which execute one operation at a time. */
+/** Assigns process numbers to operations. A process executes one operation at a time, so a client may need several. */
 class Processes {
   readonly #free = new Map<number, number[]>();
   readonly #made = new Map<number, number>();
   readonly #busy = new Map<Recorded, number>();
 
+  /** Returns the process that executes the operation: an idle process of its client, or a new one. */
   begin(recorded: Recorded): number {
     const { client } = recorded;
     const made = this.#made.get(client) ?? 0;
@@ -53,7 +54,7 @@ class Processes {
     return process;
   }
 
-  /** With `isFree`, the process may start another operation. */
+  /** Ends the operation and returns its process. With `isFree`, the process may start another operation. */
   end(recorded: Recorded, isFree: boolean): number {
     const { client } = recorded;
     const process = this.#busy.get(recorded) ?? client;
@@ -69,7 +70,14 @@ function beginLine(recorded: Recorded, processes: Processes): HistoryLine {
   const expected = operation.type === 'write' && operation.expected !== undefined ? operation.expected : undefined;
   const command = operation.type === 'write' ? operation.command : null;
   const value = expected === undefined ? command : { command, expected };
-  return { type: 'invoke', process, ...about(recorded), value, time: invokedAtMs, request: recorded.requestId };
+  return {
+    type: 'invoke',
+    process,
+    ...functionAndKey(recorded),
+    value,
+    time: invokedAtMs,
+    request: recorded.requestId,
+  };
 }
 
 function endLine(recorded: Recorded, processes: Processes): HistoryLine {
@@ -77,7 +85,7 @@ function endLine(recorded: Recorded, processes: Processes): HistoryLine {
   const line = (type: HistoryLine['type'], value: unknown): HistoryLine => {
     const process = processes.end(recorded, type !== 'info');
     const time = answer === undefined ? abandonedAtMs : returnedAtMs;
-    return { type, process, ...about(recorded), value, time, request: requestId };
+    return { type, process, ...functionAndKey(recorded), value, time, request: requestId };
   };
   if (answer === undefined) return line('info', null);
   switch (answer.type) {
@@ -90,6 +98,6 @@ function endLine(recorded: Recorded, processes: Processes): HistoryLine {
   }
 }
 
-function about({ operation }: Recorded): { readonly f: string; readonly key: string } {
+function functionAndKey({ operation }: Recorded): { readonly f: string; readonly key: string } {
   return { f: operation.type === 'read' ? 'read' : operation.command.type, key: operation.object };
 }

@@ -1,7 +1,10 @@
-/** The history of all requests and answers of clients, in order. */
+/** Records all requests of clients and their answers, in order, for the checkers. */
 import type { Answer, Operation } from './operation.ts';
 
-/** One operation of one client. Numbers give its position among all invocations and answers. */
+/**
+ * One operation of one client. Times ending in `At` are positions in the order of all recorded events. Those ending in
+ * `AtMs` are simulated ms.
+ */
 export interface Recorded {
   readonly client: number;
   readonly operation: Operation;
@@ -24,7 +27,10 @@ export interface Moment {
   readonly isReturn: boolean;
 }
 
-/** Number of operations kept per object, unless all are wanted. Older ones have already been checked. */
+/**
+ * Minimum number of recent operations kept per object, unless the history keeps all. Older operations have already been
+ * checked.
+ */
 const KEPT = 1_000;
 
 /** All operations by object. */
@@ -32,7 +38,7 @@ export class History {
   readonly #byObject = new Map<string, Recorded[]>();
   /** Operations that may still get an answer, oldest first. */
   readonly #pending = new Set<Recorded>();
-  /** Moments that were not taken yet. */
+  /** The invocations and answers that `takeSettled` has not yet returned. */
   #moments: Moment[] = [];
   readonly #keepsAll: boolean;
   #clock = 0;
@@ -107,7 +113,10 @@ export class History {
     this.#pending.clear();
   }
 
-  /** Takes all moments before the oldest operation that may still get an answer. Everything about them is known. */
+  /**
+   * Removes and returns all moments before the oldest operation that may still get an answer. Their outcomes can no
+   * longer change.
+   */
   takeSettled(): readonly Moment[] {
     const [oldest] = this.#pending;
     const moments = this.#moments;

@@ -1,4 +1,4 @@
-/** The parts of a run with images: their disks, their rules, and users who add, use and delete them. */
+/** Simulates images: the hosts' image stores, the rules to check, and users who add, use and delete images. */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -14,13 +14,14 @@ import type { Parts } from './parts.ts';
 
 const QEMU: QemuFacts = { oldest: '7.0', newest: '10.0', firmwares: ['bios'], tpm: false };
 const DISKS = ['base', 'single', 'upload', 'template'];
-/** The name of an image is a part of its URL, which decides its fate. */
+/** The names of the images. A name becomes part of the image's URL, which decides how the simulated download ends. */
 const IMAGES = [...DISKS, 'iso', 'html', 'down', 'other-1', 'other-2', 'template-1', 'template-2'];
 const VMS = 5;
 
 type Asked = Extract<Command, { type: 'imageCreate' | 'imageDelete' | 'vmCreate' | 'vmUpdate' | 'vmDelete' }>;
 
-function aboutImage(state: ClusterState, random: Random, name: string, on: number): Asked {
+/** Returns a command that creates or deletes the image `name`. `on` is the id of the host that receives an upload. */
+function imageRequest(state: ClusterState, random: Random, name: string, on: number): Asked {
   if (state.table('image').get(name) !== undefined && random.below(3) === 0) return { type: 'imageDelete', name };
   if (name.startsWith('template')) {
     const withDisks = [...state.vms()].filter(({ volumes }) => volumes?.[0]?.created);
@@ -36,20 +37,23 @@ function sshKey(number: number): string {
   return `ssh-ed25519 ${String(number).repeat(68)}`;
 }
 
-/** Takes the CD-ROM of a running VM out, or puts one in. Its ssh key changes too. */
-function otherCdrom({ name, spec, status, generation }: Vm): Asked[] {
+/** Returns an update that ejects or inserts the CD-ROM of a running VM and changes its ssh key. */
+function toggleCdrom({ name, spec, status, generation }: Vm): Asked[] {
   if (status.phase !== 'running' || spec.source.kind !== 'inline' || spec.source.boot === undefined) return [];
   const boot = { ...spec.source.boot, cdroms: spec.source.boot.cdroms.length === 0 ? ['iso'] : [] };
   const sshKeys = [sshKey(generation % 3)];
   return [{ type: 'vmUpdate', name, spec: { ...spec, source: { ...spec.source, boot, sshKeys } }, rebuild: false }];
 }
 
-/** One VM is too small for its image, one is disposable, and two have a CD-ROM. */
-function aboutVm(state: ClusterState, random: Random, pick: Pick): Asked[] {
+/**
+ * Returns a command that creates, updates or deletes a random VM. Of the VMs, one has a volume too small for its image,
+ * one is disposable, and two have a CD-ROM.
+ */
+function vmRequests(state: ClusterState, random: Random, pick: Pick): Asked[] {
   const number = random.below(VMS);
   const name = `own-${number}`;
   const vm = state.vm(name);
-  if (vm !== undefined) return random.below(6) === 0 ? [{ type: 'vmDelete', name }] : otherCdrom(vm);
+  if (vm !== undefined) return random.below(6) === 0 ? [{ type: 'vmDelete', name }] : toggleCdrom(vm);
   const image = pick([...DISKS, 'debian/13']);
   const volumes = [{ name: 'root', fsType: 'none', sizeMib: number === 0 ? IMAGE_MIB - 1 : IMAGE_MIB, image }];
   const boot = { firmware: 'bios', cdroms: number > 2 ? ['iso'] : [] };
@@ -64,7 +68,10 @@ export class ImageParts implements Parts {
   readonly #images: SimulatedImages;
   readonly #world: () => World;
   readonly #random: Random;
-  /** A VM with volumes never settles on a dead host that nobody removes. */
+  /**
+   * Whether users also create VMs. This is optional because a VM with volumes never settles on a dead host that nobody
+   * removes.
+   */
   readonly #hasVms: boolean;
   #users: Asker<Asked> | undefined;
 
@@ -97,8 +104,8 @@ export class ImageParts implements Parts {
       pauseMs: 200,
       choose: (state, through, pick) =>
         !this.#hasVms || random.below(2) === 0
-          ? [aboutImage(state, random, pick(IMAGES) ?? '', through.id)]
-          : aboutVm(state, random, pick),
+          ? [imageRequest(state, random, pick(IMAGES) ?? '', through.id)]
+          : vmRequests(state, random, pick),
       text: ({ type, name }) => `asks for ${type} of ${name}`,
     });
     this.#users.start();

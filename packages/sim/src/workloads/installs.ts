@@ -1,4 +1,4 @@
-/** The parts of a run with installs: machines that lose power and change disks, and an admin who accepts and rejects them. */
+/** Simulates network installs: machines that lose power and change disks, and an admin who accepts and rejects them. */
 
 import type { Random } from '@n3x/core/base/random';
 import { commandForInstaller, orderFor } from '@n3x/core/host/netboot/messages';
@@ -77,7 +77,10 @@ export class InstallParts implements Parts {
     for (const machine of this.#machines) machine.isFlaky = false;
   }
 
-  /** An install whose machine has restarted takes longer to fail than a run may settle. */
+  /**
+   * Ignores the installs of machines that have restarted since, because those take longer to fail than a run has to
+   * settle.
+   */
   whyNotSettled(state: ClusterState): string | undefined {
     const isAlive = (peerId: string) => this.#machines.some((one) => one.peerId === peerId);
     const left = [...state.table('install').all()].find(
@@ -86,6 +89,10 @@ export class InstallParts implements Parts {
     return left && `the install of ${left.name} is still ${left.step}`;
   }
 
+  /**
+   * Picks a machine, and at random reboots it, replugs its disks, or returns the admin's command to cancel or accept
+   * its install.
+   */
   #choose(state: ClusterState, pick: Pick): Asked[] {
     const target = pick(this.#machines);
     const server = state.hostByName(pick(BOOT_SERVERS));
@@ -109,6 +116,7 @@ export class InstallParts implements Parts {
     return [{ ...fixed, name, peerId, machine, hostId: server.id, wipe }];
   }
 
+  /** Returns a fake netboot port whose actions all succeed after a random delay. */
   #port(deliver: (input: LoopInput) => void): NetbootPort {
     return {
       cancel: () => undefined,
@@ -124,7 +132,7 @@ export class InstallParts implements Parts {
     };
   }
 
-  /** The twin of n3xd's `Desk`. It loses one answer in five. */
+  /** Answers an installer's report at a boot server, as n3xd's `Desk` does. One answer in five is lost. */
   #answer(...[server, peerId, report, heard]: Parameters<InstallerWorld['report']>): void {
     const host = this.#world().host(server);
     if (host?.loop === undefined || host.isStalled) return;
@@ -151,7 +159,10 @@ export class InstallParts implements Parts {
       );
   }
 
-  /** Asks whether it could join, and whether a thief could. */
+  /**
+   * Checks who may join with the token of a machine that has booted: only the machine itself, after its install has
+   * finished, and never a thief.
+   */
   #booted(peerId: string, name: string, tokenId: string): void {
     const state = this.#state();
     if (state?.cluster === undefined) return;

@@ -1,4 +1,6 @@
-/** The parts of a run with live migrations: users who move guests that write, and faults that aim at each stage. */
+/**
+ * Simulates live migrations: users move guests that keep writing, and faults are injected at each stage of a transfer.
+ */
 
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
@@ -25,12 +27,15 @@ import { Asker, type Pick } from './asker.ts';
 import type { Parts } from './parts.ts';
 
 const VMS = 8;
-/** The guest that is created with the first hardware revision. Its owner then takes that out of its spec. */
+/**
+ * The number of the guest that is created with the first hardware revision. Its owner then removes the revision from
+ * its spec.
+ */
 const OLD_GUEST = 6;
 const FAULTS = ['qemu', 'daemon', 'power', 'stall', 'cut', 'leader'] as const;
-/** One in so many stages meets a fault. */
+/** The base odds of a fault: one in this many stages of a transfer. The actual odds are scaled for each stage. */
 const FAULT_ODDS = 14;
-/** Longest fault in ms. That is longer than a lease. */
+/** Maximum duration of a fault in ms. It is longer than a lease. */
 const FAULT_MS = 14_000;
 
 type Asked = Extract<
@@ -50,14 +55,22 @@ type Asked = Extract<
   }
 >;
 
-/** With mirrored pools, the first volume is in one of them, and some guests have a second one anywhere. */
+/**
+ * Returns the volumes of guest `number`. With mirrored pools, the first volume is in such a pool, and some guests have
+ * a second volume in any pool.
+ */
 function volumesOf(number: number, pick: Pick, engines: readonly MirrorEngine[]) {
   if (engines.length === 0) return number < 2 ? [] : [{ name: 'data', sizeMib: 64 }];
   const pools = [pick(engines), ...(number % 3 === 1 ? [pick([...engines, DEFAULT_POOL])] : [])];
   return pools.map((pool, at) => ({ name: `data${at}`, sizeMib: 64, pool }));
 }
 
-function choose(state: ClusterState, pick: Pick, random: Random, engines: readonly MirrorEngine[]): Asked | undefined {
+function chooseRequest(
+  state: ClusterState,
+  pick: Pick,
+  random: Random,
+  engines: readonly MirrorEngine[],
+): Asked | undefined {
   const number = random.below(VMS);
   const name = `guest-${number}`;
   const vm = state.vm(name);
@@ -100,7 +113,7 @@ export class LiveParts implements Parts {
   readonly #transfers: SimulatedTransfers;
   readonly #hardware = new SameHardware();
   readonly #counts: Record<string, number> = {};
-  /** Ends the fault that goes on. */
+  /** Ends the current fault. Undefined while there is none. */
   #repair: (() => void) | undefined;
   #users: Asker<Asked> | undefined;
   #trace: Trace | undefined;
@@ -120,7 +133,7 @@ export class LiveParts implements Parts {
     course: ({ name }, course) => {
       if (course.type === 'started') this.#hardware.started(name, course.vm);
     },
-    // Whoever has taken a snapshot lets the guest go on, and does not ask who has paused it.
+    // Resumes the guest after a snapshot is taken, no matter who paused it.
     snapshot: ({ id, loop }, event) => {
       const host = this.#world().hostById(id);
       const name = loop?.state.table('snapshot').get(event.id)?.vm;
@@ -141,7 +154,7 @@ export class LiveParts implements Parts {
       staged: (stage, source, target) => {
         if (stage === 'waiting') checkLivePromise(source, target);
         if (stage === 'waiting') checkSwitchedMove(source, target);
-        this.#strike(stage, source, target);
+        this.#injectFault(stage, source, target);
       },
       copied: (source, target) => memory.copied(source.vm, target.vm),
       continues: (host, vm) => memory.continues(host.name, vm),
@@ -169,7 +182,7 @@ export class LiveParts implements Parts {
     this.#users = new Asker(this.#world(), this.#random, trace, {
       name: 'live',
       pauseMs: 150,
-      choose: (state, _through, pick) => [choose(state, pick, this.#random, this.#engines) ?? []].flat(),
+      choose: (state, _through, pick) => [chooseRequest(state, pick, this.#random, this.#engines) ?? []].flat(),
       text: ({ type, name }) => `asks for ${type} of ${name}`,
     });
     this.#users.start();
@@ -194,7 +207,10 @@ export class LiveParts implements Parts {
     this.#counts[what] = (this.#counts[what] ?? 0) + 1;
   }
 
-  /** The source learns of the hand-over late: it is cut off, or its daemon restarts while the target stalls. */
+  /**
+   * Makes the source learn of the hand-over late: either the source is cut off, or its daemon restarts while the target
+   * stalls.
+   */
   #delayHandOver(source: Side['host'], target: Side['host']): void {
     this.#count('liveLateHandOvers');
     this.#trace?.record({ type: 'note', text: `${source.name} will learn late of a hand-over to ${target.name}` });
@@ -217,8 +233,11 @@ export class LiveParts implements Parts {
     this.#world().timeline.after(ms, () => this.#repair?.());
   }
 
-  /** Now and then, a side loses its storage network, or the source keeps its devices open without a daemon. */
-  #strikeMirror(stage: Stage, source: Side['host'], target: Side['host']): boolean {
+  /**
+   * Sometimes injects a mirror fault, and returns whether it did. Either one side loses its storage network, or the
+   * source's daemon crashes while its devices stay open.
+   */
+  #injectMirrorFault(stage: Stage, source: Side['host'], target: Side['host']): boolean {
     const random = this.#random;
     if (random.below(stage === 'whole' ? 3 : FAULT_ODDS * 2) > 0) return false;
     const isAbandoned = stage === 'whole' && random.below(3) > 0;
@@ -235,13 +254,16 @@ export class LiveParts implements Parts {
     return true;
   }
 
-  /** One fault at a time, beside the profile's faults. */
-  #strike(stage: Stage, source: Side, target: Side): void {
+  /**
+   * Sometimes injects a fault at this stage of a transfer. Only one such fault is active at a time, in addition to the
+   * faults of the run's profile.
+   */
+  #injectFault(stage: Stage, source: Side, target: Side): void {
     const world = this.#world();
     const random = this.#random;
     const odds = stage === 'whole' || stage === 'letGo' ? FAULT_ODDS / 2 : FAULT_ODDS * 2;
     if (!this.#transfers.isFlaky || this.#repair !== undefined) return;
-    if (this.#engines.length > 0 && this.#strikeMirror(stage, source.host, target.host)) return;
+    if (this.#engines.length > 0 && this.#injectMirrorFault(stage, source.host, target.host)) return;
     if (random.below(odds) > 0) return;
     if (stage === 'whole' && random.below(3) === 0) {
       this.#delayHandOver(source.host, target.host);

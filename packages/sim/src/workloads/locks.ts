@@ -33,10 +33,10 @@ const RETRY_MS = 50;
 /** Mean pause between two writes to the protected resource, in ms. */
 const WRITE_MS = 150;
 /** Transit time of a write in ms. A few in a hundred are delayed for much longer. */
-const WRITE_WAY_MS = 20;
+const WRITE_TRANSIT_MS = 20;
 const WRITE_LATE_PERCENT = 5;
 const WRITE_LATE_MS = 8_000;
-/** How many of a hundred sessions end or behave in each way. */
+/** The percentage of sessions that show each behaviour. */
 const DIES_PERCENT = 15;
 const FREEZES_PERCENT = 20;
 const BREAKS_PERCENT = 5;
@@ -89,9 +89,9 @@ export class LockClients {
     return this.#stopping;
   }
 
-  /** Starts them all. */
+  /** Starts all clients. */
   start(): void {
-    for (let number = 1; number <= CLIENTS; number++) this.#rest(this.#random.fork(`client/${number}`));
+    for (let number = 1; number <= CLIENTS; number++) this.#scheduleSession(this.#random.fork(`client/${number}`));
   }
 
   /** Starts no new claims. Waiting clients give up, and holders release. */
@@ -104,7 +104,8 @@ export class LockClients {
     return this.#sequence++;
   }
 
-  #rest(random: Random): void {
+  /** Waits for a random pause, runs one session of a client, and repeats until the clients must stop. */
+  #scheduleSession(random: Random): void {
     this.world.timeline.after(random.below(2 * PAUSE_MS), () => {
       if (this.#stopping) return;
       this.#busy++;
@@ -112,13 +113,13 @@ export class LockClients {
       clock.setRate(random.below(2 * this.#ppm + 1) - this.#ppm);
       new LockSession(this, random, clock, () => {
         this.#busy--;
-        this.#rest(random);
+        this.#scheduleSession(random);
       }).start();
     });
   }
 }
 
-/** One claim of one client, from its request to its end. */
+/** One claim of one client, from its request to its end. The client has a drifting clock of its own. */
 class LockSession {
   readonly #all: LockClients;
   readonly #random: Random;
@@ -127,17 +128,20 @@ class LockSession {
   readonly #name: string;
   readonly #holder: string;
   readonly #ttlMs: number;
-  /** Time on its clock when it plans to release the lock or to stop waiting. */
+  /** When the client plans to release the lock or to stop waiting, on the client's clock. */
   #leavesAtMs = Number.POSITIVE_INFINITY;
-  /** Time on its clock when its session ends, unless renewed. */
+  /** When the session ends unless it is renewed, on the client's clock. */
   #untilMs = 0;
   #renewAtMs = 0;
   #ticket = 0;
   #token = 0;
   #frozen = false;
-  /** Whether it still waits for a renewal that it sent before its session ended. */
-  #hopes = false;
-  /** Whether it is releasing the lock. */
+  /**
+   * Whether the client still waits for a renewal that it sent after a freeze. Meanwhile it does not end an expired
+   * session.
+   */
+  #awaitsRenewal = false;
+  /** Whether the client is releasing the lock. */
   #leaving = false;
   #isOver = false;
 
@@ -159,7 +163,9 @@ class LockSession {
     this.#claim(this.#random.below(100) < WAITS_PERCENT);
   }
 
-  /** Runs `work` after `ownMs` on its own clock. Work that falls due while it is frozen runs afterwards. */
+  /**
+   * Runs `work` after `ownMs` on the client's clock. Work that falls due while the client is frozen runs afterwards.
+   */
   #after(ownMs: number, work: () => void): void {
     const run = (): void => {
       if (this.#isOver) return;
@@ -169,7 +175,10 @@ class LockSession {
     this.#all.world.timeline.after(this.#clock.trueMs(ownMs), run);
   }
 
-  /** Sends a command until a host answers. `sentAtMs` is the time of the first attempt on its clock. */
+  /**
+   * Sends a command to random hosts until one answers. `sentAtMs` is the time of the first attempt on the client's
+   * clock.
+   */
   #ask(command: Command, answered: (result: CommandResult, sentAtMs: number) => void): void {
     const { world, trace } = this.#all;
     const requestId = `${this.#holder}.${this.#all.next()}`;
@@ -189,7 +198,7 @@ class LockSession {
         then();
       };
       const again = (): void => close(() => this.#after(RETRY_MS, attempt));
-      const leave = host?.command(requestId, command, TIMEOUT_MS, (outcome) => {
+      const cancel = host?.command(requestId, command, TIMEOUT_MS, (outcome) => {
         if (outcome?.type !== 'result') again();
         else {
           close(() =>
@@ -203,10 +212,10 @@ class LockSession {
           );
         }
       });
-      if (leave === undefined) again();
+      if (cancel === undefined) again();
       else {
         world.timeline.after(PATIENCE_MS, () => {
-          if (isOpen) leave();
+          if (isOpen) cancel();
           again();
         });
       }
@@ -217,7 +226,8 @@ class LockSession {
   #claim(wait: boolean): void {
     const { stopping } = this.#all;
     if (stopping || this.#clock.nowMs >= this.#leavesAtMs) {
-      // It releases its place in the queue. Without one, it knows of nothing to release.
+      // The client gives up. If it has a ticket, it may release its place in the queue. Without a ticket it has nothing
+      // to release.
       if (this.#ticket !== 0 && this.#random.below(2) === 0) this.#release(this.#ticket);
       else this.#end();
       return;
@@ -240,7 +250,10 @@ class LockSession {
     });
   }
 
-  /** It now holds the lock, unless the answer came too late. */
+  /**
+   * Starts to work under the granted lock, unless the answer came too late. May also schedule the client's death or
+   * freeze.
+   */
   #hold(token: number, sentAtMs: number): void {
     this.#token = token;
     if (!this.#extend(sentAtMs)) {
@@ -267,12 +280,12 @@ class LockSession {
     return true;
   }
 
-  /** Checks the time regularly, like a careful holder. */
+  /** Checks the time regularly, like a careful holder, and renews or releases the lock when that is due. */
   #work(): void {
     this.#after(20, () => {
       if (this.#leaving) return;
       const { nowMs } = this.#clock;
-      if (nowMs >= this.#untilMs && !this.#hopes) this.#end();
+      if (nowMs >= this.#untilMs && !this.#awaitsRenewal) this.#end();
       else if (nowMs >= this.#leavesAtMs || this.#all.stopping) this.#release(this.#token);
       else {
         if (nowMs >= this.#renewAtMs) this.#renew();
@@ -285,7 +298,7 @@ class LockSession {
     this.#renewAtMs = Number.POSITIVE_INFINITY;
     const command = { type: 'lockRenew', name: this.#name, holder: this.#holder, token: this.#token } as const;
     this.#ask(command, (result, sentAtMs) => {
-      this.#hopes = false;
+      this.#awaitsRenewal = false;
       if (this.#leaving) return;
       if (!result.ok || !this.#extend(sentAtMs)) this.#end();
     });
@@ -296,15 +309,15 @@ class LockSession {
     const resource = this.#all.resources.get(this.#name);
     if (resource === undefined || this.#leaving) return;
     const late = this.#random.below(100) < WRITE_LATE_PERCENT;
-    const wayMs = 1 + this.#random.below(late ? WRITE_LATE_MS : WRITE_WAY_MS);
+    const transitMs = 1 + this.#random.below(late ? WRITE_LATE_MS : WRITE_TRANSIT_MS);
     const { timeline } = this.#all.world;
     const holder = this.#holder;
     const token = this.#token;
-    timeline.after(wayMs, () => void resource.write(holder, token));
+    timeline.after(transitMs, () => void resource.write(holder, token));
     this.#after(this.#random.below(2 * WRITE_MS), () => this.#write());
   }
 
-  /** Freezes, perhaps past its session, and then continues: with a write, before it checks the time. */
+  /** Freezes the client, perhaps past the end of its session. The client then writes once before it checks the time. */
   #freeze(): void {
     this.#frozen = true;
     const { timeline } = this.#all.world;
@@ -313,22 +326,22 @@ class LockSession {
       if (this.#isOver || this.#leaving) return;
       this.#write();
       // A timer that fell due during the freeze: a renewal that may come too late, or just in time.
-      this.#hopes = this.#random.below(2) === 0;
-      if (this.#hopes) this.#renew();
+      this.#awaitsRenewal = this.#random.below(2) === 0;
+      if (this.#awaitsRenewal) this.#renew();
     });
   }
 
   #release(token: number): void {
     this.#all.rules.ends(this.#name, this.#holder);
     const command = { type: 'lockRelease', name: this.#name, holder: this.#holder, token } as const;
-    // It stops working, whatever happens to the request.
+    // The client stops working, whatever happens to the request.
     this.#leaving = true;
     const { timeline } = this.#all.world;
     timeline.after(10_000, () => this.#end());
     this.#ask(command, () => this.#end());
   }
 
-  /** An operator breaks any claim, without knowing its holder. */
+  /** Acts as an operator who breaks the claim of the lock's first holder, whoever that is. */
   #break(): void {
     const { world, rules } = this.#all;
     const state = world.leader?.loop?.state;
@@ -339,7 +352,7 @@ class LockSession {
     this.#ask(command, () => undefined);
   }
 
-  /** Its process is gone. It neither works nor sends anything. */
+  /** Simulates the death of the client's process: the client stops working and sends no release. */
   #die(): void {
     this.#end();
   }

@@ -1,6 +1,7 @@
 /**
- * A cluster of two hosts whose state is restored from an earlier moment, while its guests run on. The rules of Raft do not
- * hold across a restore, so it runs beside the cluster of the run, and meets none of its faults.
+ * Simulates a second cluster of two hosts whose state is restored from an earlier moment while its guests keep running,
+ * so that later changes are lost. The rules of Raft do not hold across a restore. This cluster therefore runs beside
+ * the run's main cluster, and gets none of its faults.
  */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
@@ -26,12 +27,15 @@ const NAMES = ['data', 'log', 'old'] as const;
 const SIZE_MIB = 16;
 /** Higher than any term before the restore. */
 const TERM = 1_000;
-/** In ms: the time before the state is saved, the lost time, the time without daemons, and the time for the hosts' reports. */
+/**
+ * Durations in ms, in this order: until the state is saved, during which changes are made and later lost, without
+ * daemons, and for the hosts to report the VMs that differ.
+ */
 const SAVED_MS = 8_000;
 const LOST_MS = 10_000;
 const DOWN_MS = 3_000;
 const NAMED_MS = 10_000;
-/** Time in ms for the users to decide afterwards. */
+/** Time in ms for the users to decide which volumes each differing VM keeps. */
 const DECIDE_MS = 14_000;
 
 const SPEC = vmSpecSchema.parse({
@@ -41,12 +45,14 @@ const SPEC = vmSpecSchema.parse({
   source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: SIZE_MIB }] },
 });
 
-function copying({ name, uid, assignment }: Vm, pick: Pick): Command {
+/** Returns a command that copies the VM's volumes: usually a snapshot, sometimes a move to the other host. */
+function copyRequest({ name, uid, assignment }: Vm, pick: Pick): Command {
   if (assignment === null || pick([0, 1, 2, 3, 4, 5, 6, 7]) !== 0) return { type: 'vmSnapshot', name };
   return { type: 'vmMove', name, uid, epoch: assignment.epoch, cause: 'migrate', targetId: 3 - assignment.hostId };
 }
 
-function changing(state: ClusterState, vm: Vm, pick: Pick): Command | undefined {
+/** Returns a random command that detaches, attaches, restores or creates a volume of the VM. */
+function volumeChangeRequest(state: ClusterState, vm: Vm, pick: Pick): Command | undefined {
   const { name } = vm;
   const as = pick(NAMES) ?? 'data';
   const own = pick(vmVolumes(vm));
@@ -61,7 +67,10 @@ function changing(state: ClusterState, vm: Vm, pick: Pick): Command | undefined 
   ]);
 }
 
-/** Users who change volumes before and after the restore, and decide about each VM that differs. */
+/**
+ * Runs users who change volumes before and after the restore. For each VM that has used other volumes than the restored
+ * state records, they decide which it keeps.
+ */
 export class LostChangeParts implements Parts {
   readonly #checker = new OpenVolumes();
   readonly rules = { counts: this.#checker.counts, applied: () => undefined };
@@ -104,7 +113,7 @@ export class LostChangeParts implements Parts {
   }
 
   finish(): void {
-    // The second cluster has its own times, so that a short run has a restore too.
+    // The second cluster follows its own schedule, so that even a short run includes a restore.
   }
 
   whyNotSettled(): string | undefined {
@@ -121,7 +130,7 @@ export class LostChangeParts implements Parts {
     const vm = state.vm(name);
     if (vm === undefined) return { type: 'vmCreate', name, uid: name, spec: SPEC, power: 'running' };
     const chance = this.#random.below(8);
-    if (chance === 0) return copying(vm, pick);
+    if (chance === 0) return copyRequest(vm, pick);
     if (this.#onlyCopies) return undefined;
     if (vm.power === 'running') {
       if (chance === 1) return { type: 'vmRestart', name };
@@ -129,7 +138,7 @@ export class LostChangeParts implements Parts {
     }
     if (vm.status.phase !== 'stopped') return undefined;
     if (chance < 4) return { type: 'vmSetPower', name, power: 'running' };
-    if (vm.foundVolumes === undefined) return changing(state, vm, pick);
+    if (vm.foundVolumes === undefined) return volumeChangeRequest(state, vm, pick);
     const [broken] = checkInvariants(state);
     if (broken !== undefined) throw new Violation(INVARIANTS, `after a restore of the state: ${broken}`);
     return { type: 'vmResolveVolumes', name, keep: chance < 6 ? 'found' : 'recorded' };

@@ -1,4 +1,4 @@
-/** Hosts that join and leave under load. */
+/** Makes hosts join and leave the cluster under load. */
 import type { Random } from '@n3x/core/base/random';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Trace } from '../trace/trace.ts';
@@ -7,7 +7,7 @@ import { Recurring } from './recurring.ts';
 
 /** Mean time between two changes, in ms. */
 const PAUSE_MS = 6_000;
-/** Time in ms for which the daemon of a removed host continues, because nobody tells it. */
+/** Time in ms for which the daemon of a removed host keeps running, because nobody tells it of the removal. */
 const LINGER_MS = 1_000;
 /** Minimum and maximum number of members. */
 const MEMBERS = [3, 7] as const;

@@ -1,4 +1,4 @@
-/** What a run with mirrors and backups adds to both: images, snapshots and clones on mirrors, and their rules. */
+/** Adds images, snapshots and clones on mirrors, and their rules, to a run that has both mirrors and backups. */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import { inForce } from '@n3x/core/machine/in-force';
@@ -48,13 +48,17 @@ function withPools(facts: HostFacts): HostFacts {
   return { ...facts, qemu: QEMU, pools: [...(facts.pools ?? []), ...POOLS] };
 }
 
-/** A new VM stays until it has run. */
-function renew(state: ClusterState, name: string, create: Command): Command | undefined {
+/** Returns `create` if the VM does not exist, and a command to delete the VM once it runs or has failed. */
+function createOrDelete(state: ClusterState, name: string, create: Command): Command | undefined {
   const vm = state.vm(name);
   if (vm === undefined) return create;
   return vm.status.phase === 'running' || vm.status.phase === 'failed' ? { type: 'vmDelete', name } : undefined;
 }
 
+/**
+ * Returns the next command towards a mirrored VM that starts from an image: first the image is created, then the VM is
+ * created and deleted in turn.
+ */
 function fromImage(state: ClusterState, pick: Pick, random: Random): Command | undefined {
   const name = 'own';
   if (state.table('image').get('base') === undefined)
@@ -66,10 +70,19 @@ function fromImage(state: ClusterState, pick: Pick, random: Random): Command | u
   const volumes = [{ name: 'root', sizeMib: 2 * IMAGE_MIB, image: 'base', pool: pick(ENGINES) }];
   const source = { kind: 'inline', boot: { firmware: pick(QEMU.firmwares) }, volumes };
   const spec = vmSpecSchema.parse({ source, memoryMib: 64, failover: 'restart' });
-  return renew(state, name, { type: 'vmCreate', name, uid: `o${random.below(2 ** 30)}`, spec, power: 'running' });
+  return createOrDelete(state, name, {
+    type: 'vmCreate',
+    name,
+    uid: `o${random.below(2 ** 30)}`,
+    spec,
+    power: 'running',
+  });
 }
 
-/** A user moves a VM away while it is copied, and starts it there. */
+/**
+ * Returns commands that move a VM to another host and start it there. They are sent while a snapshot of the VM is
+ * pending.
+ */
 function disturb(state: ClusterState, vm: Vm, pick: Pick): Command[] {
   const { name, uid, assignment } = vm;
   const targetId = vmVolumes(vm)[0]?.mirror?.peer?.hostId ?? pick([...state.hosts()])?.id ?? 1;
@@ -79,7 +92,8 @@ function disturb(state: ClusterState, vm: Vm, pick: Pick): Command[] {
   ];
 }
 
-function wishes(state: ClusterState, pick: Pick, random: Random): Command[] {
+/** Returns the users' next commands, chosen at random. There are often none. */
+function chooseRequests(state: ClusterState, pick: Pick, random: Random): Command[] {
   const snapshots = [...state.table('snapshot').all()];
   const copied = state.vm(pick(snapshots.filter(isPending))?.vm);
   if (copied !== undefined && random.below(6) === 0) return disturb(state, copied, pick);
@@ -93,7 +107,7 @@ function wishes(state: ClusterState, pick: Pick, random: Random): Command[] {
   const clone = { type: 'vmClone', name, to: 'twin', uid: `c${random.below(2 ** 30)}`, power: 'running' } as const;
   const asked: readonly (Command | undefined)[] = [
     fromImage(state, pick, random),
-    renew(state, 'twin', clone),
+    createOrDelete(state, 'twin', clone),
     own.length > KEPT ? { type: 'snapshotDelete', id: pick(own)?.id ?? '' } : { type: 'vmSnapshot', name },
     stored[0] && { type: stored.length > KEPT ? 'volumeDelete' : 'volumeSnapshot', uid: stored[0].uid },
     snapshot === undefined ? undefined : { type: 'vmRestore', name, snapshot },
@@ -104,14 +118,14 @@ function wishes(state: ClusterState, pick: Pick, random: Random): Command[] {
   return [ofStopped ?? asked[random.below(3 * asked.length)] ?? []].flat();
 }
 
-/** A clone whose source could not be copied never starts. */
-function failedClones(state: ClusterState): Command[] {
+/** Returns commands that delete the clones whose source could not be copied. Such a clone never starts. */
+function deleteFailedClones(state: ClusterState): Command[] {
   return [...state.vms()]
     .filter((vm) => !vm.deleting && vm.clonedFrom && vmVolumes(vm).some((one) => originProblem(state, one)))
     .map(({ name }) => ({ type: 'vmDelete', name }));
 }
 
-/** It needs the parts of mirrors and of backups beside it. */
+/** Exercises and checks copies of mirrors. The run must also include the parts for mirrors and for backups. */
 export class MirrorCopyParts implements Parts {
   readonly rules: MirrorCopyRules;
   readonly observer: MirrorCopyRules;
@@ -151,8 +165,8 @@ export class MirrorCopyParts implements Parts {
       name: 'mirror-copies',
       pauseMs: 200,
       choose: (state, _through, pick) => {
-        if (this.#isOver) return failedClones(state);
-        return inForce(state, 7) ? wishes(state, pick, this.#random) : [];
+        if (this.#isOver) return deleteFailedClones(state);
+        return inForce(state, 7) ? chooseRequests(state, pick, this.#random) : [];
       },
       text: ({ type, ...fields }) => `asks for ${type} ${JSON.stringify({ ...fields, spec: undefined })}`,
     }).start();
@@ -163,7 +177,10 @@ export class MirrorCopyParts implements Parts {
     this.#images.isFlaky = false;
   }
 
-  /** The users of mirrors delete everything in the end. Only a job with a silent target keeps its snapshot. */
+  /**
+   * Requires that no snapshot is left, because the users of mirrors delete everything in the end. Only a backup job
+   * whose target does not answer keeps its snapshot.
+   */
   whyNotSettled(state: ClusterState): string | undefined {
     const snapshots = state.table('snapshot');
     const snapshot = [...snapshots.all()].find(({ purpose }) => purpose !== 'backup');

@@ -1,4 +1,4 @@
-/** The requests of users whose VMs have mirrors. */
+/** Chooses the requests of simulated users whose VMs have mirrors. */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -7,7 +7,7 @@ import { vmSpecSchema, vmVolumes } from '@n3x/core/model/vm/vm';
 import type { StoredVolume, VmVolume } from '@n3x/core/model/volume/volume';
 import type { Pick } from './asker.ts';
 
-/** The VMs. The one that stays with its host runs without a lease. */
+/** The users' VMs. The VM with `failover: 'stay'` runs without a lease. */
 const VMS = [
   { name: 'db-0', volumes: ['data'], failover: 'restart' },
   { name: 'db-1', volumes: ['data', 'log'], failover: 'restart' },
@@ -15,7 +15,7 @@ const VMS = [
   { name: 'db-3', volumes: ['data'], failover: 'stay' },
 ] as const;
 
-/** The next request. Users mostly leave their VMs alone, so that these live to see a failover. */
+/** Returns the next request, if any. Users mostly leave their VMs alone, so that the VMs last until a failover. */
 export function nextRequest(
   state: ClusterState,
   engines: readonly MirrorEngine[],
@@ -27,7 +27,7 @@ export function nextRequest(
   const vm = state.vm(name);
   const host = pick([...state.hosts()]);
   const kept = pick([...state.table('volume').all()].filter(({ deleting }) => deleting !== true));
-  // Hosts can report such pools only from command format 5 on.
+  // Wait until all hosts report their mirrored pools, which they can only do from command format 5 on.
   if (host === undefined || [...state.hosts()].some((one) => one.settings.pools && !poolEngine(one, 'rbd')))
     return undefined;
   if (vm === undefined) {
@@ -52,7 +52,7 @@ export function nextRequest(
   return asked[random.below(8 * asked.length)];
 }
 
-/** A request that changes a mirror while its VM runs: more room, or another peer. */
+/** Sometimes returns a request that changes a mirror while its VM runs: a larger size, or a different peer. */
 export function nextChange(state: ClusterState, pick: Pick, random: Random): Command | undefined {
   const volume = pick([...state.vms()].flatMap(vmVolumes));
   const host = pick([...state.hosts()])?.name;
@@ -65,7 +65,10 @@ export function nextChange(state: ClusterState, pick: Pick, random: Random): Com
   return asked[random.below(10 * asked.length)];
 }
 
-/** The requests after the faults. They bring all hosts, VMs and volumes back into use, and delete what `mustGo`. */
+/**
+ * Returns the requests for the time after the faults. They bring all hosts, VMs and volumes back into use, and delete
+ * the volumes that `mustGo` selects, with their VMs.
+ */
 export function tidyRequests(state: ClusterState, mustGo: (volume: VmVolume | StoredVolume) => boolean): Command[] {
   const asked: Command[] = [];
   for (const { name, drain } of state.hosts()) if (drain !== undefined) asked.push({ type: 'hostUndrain', name });
@@ -77,9 +80,9 @@ export function tidyRequests(state: ClusterState, mustGo: (volume: VmVolume | St
   for (const volume of state.table('volume').all()) {
     const { uid, deleting, place, mirror } = volume;
     if (deleting === true) continue;
-    const heir = mirror?.peer?.host ?? [...state.hosts()][0]?.name ?? '';
+    const newHost = mirror?.peer?.host ?? [...state.hosts()][0]?.name ?? '';
     if (mustGo(volume)) asked.push({ type: 'volumeDelete', uid });
-    else if (state.host(place?.hostId) === undefined) asked.push({ type: 'volumeMove', uid, host: heir });
+    else if (state.host(place?.hostId) === undefined) asked.push({ type: 'volumeMove', uid, host: newHost });
   }
   return asked;
 }

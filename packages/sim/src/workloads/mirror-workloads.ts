@@ -1,7 +1,7 @@
 /** The workloads with mirrors. */
 import type { Workload } from './operation.ts';
 
-/** By name. `next` is what the ordinary clients do meanwhile. */
+/** Returns the workloads by name. `next` is what the ordinary clients do meanwhile. */
 export function mirrorWorkloads(next: Workload['next']): Record<string, Workload> {
   const common = { clients: 1, pauseMs: 3_000, membership: false, aims: { mirrors: true }, next } as const;
   return {

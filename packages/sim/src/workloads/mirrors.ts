@@ -1,5 +1,5 @@
 /**
- * The parts of a run with mirrors. After the faults, every VM must write to whole mirrors again. Then the users delete
+ * Exercises and checks mirrors. After the faults, every VM must write to complete mirrors again. Then the users delete
  * everything, and nothing may be left in the log, on a host or in Ceph.
  */
 import type { Random } from '@n3x/core/base/random';
@@ -18,7 +18,7 @@ import { nextChange, nextRequest, tidyRequests } from './mirror-users.ts';
 import type { Workload } from './operation.ts';
 import type { Parts } from './parts.ts';
 
-/** The size of volumes with damage. They are compared in three parts. */
+/** The size of volumes in runs that damage them. It makes a comparison of their images take three parts. */
 const DAMAGED_MIB = 300;
 
 /** What a run needs to exercise and check mirrors. */
@@ -99,7 +99,10 @@ export class MirrorParts implements Parts {
     return tidyRequests(state, ({ mirror }) => this.#phase === 'clearing' || this.#data.isLost(mirror?.name ?? ''));
   }
 
-  /** What the problem of a mirror that has lost writes tells its user to do. */
+  /**
+   * Returns commands that stop each VM whose mirror has lost writes, and start it again afterwards. The mirror's
+   * problem message tells users to do this.
+   */
   #restarts(state: ClusterState): Command[] {
     if (this.#workload.mirrorDamage !== true) return [];
     return [...state.vms()].flatMap((vm): Command[] => {
@@ -114,6 +117,10 @@ export class MirrorParts implements Parts {
     });
   }
 
+  /**
+   * Sometimes damages a random DRBD mirror: fails a write on the peer, fails the source, or makes a block differ
+   * between the two images.
+   */
   #damage(state: ClusterState, pick: Pick): void {
     const known = mirrored(state, pick([...state.table('mirror').all()])?.name ?? '');
     const { peer } = known?.link ?? {};

@@ -15,7 +15,7 @@ import { Asker, type Pick } from './asker.ts';
 
 /** Maximum deadline of a drain, in ms. */
 const DEADLINE_MS = 20_000;
-/** Graces of VMs, in seconds. */
+/** Values for `hostLossGraceSeconds`: how long a VM waits for its lost host before it fails over. */
 const GRACES = [0, 4, 8, 8];
 
 /** The users who move VMs. */
@@ -28,11 +28,11 @@ export function movers(world: World, random: Random, trace: Trace, withGraces = 
       const command = isAboutGrace ? changeGrace(state, random) : choose(state, through, pick, random);
       return command === undefined ? [] : [command];
     },
-    text: (command) => `asks for ${text(command)}`,
+    text: (command) => `asks for ${describeCommand(command)}`,
   });
 }
 
-/** Creates one of a few VMs with a grace, or makes its grace longer or shorter. */
+/** Returns a command that creates one of a few VMs with a host-loss grace period, or changes that period. */
 function changeGrace(state: ClusterState, random: Random): Command {
   const name = `patient-${random.below(6)}`;
   const hostLossGraceSeconds = GRACES[random.below(GRACES.length)];
@@ -41,16 +41,20 @@ function changeGrace(state: ClusterState, random: Random): Command {
   return { type: 'vmCreate', name, uid: name, spec, power: 'running' };
 }
 
+/**
+ * Returns a random drain, undrain, rebalance, move or cancellation of a move. `through` is the host that receives the
+ * request.
+ */
 function choose(state: ClusterState, through: SimulatedHost, pick: Pick, random: Random): Command | undefined {
   const hosts = [...state.hosts()];
-  const busy = hosts.filter(({ drain }) => drain !== undefined);
+  const draining = hosts.filter(({ drain }) => drain !== undefined);
   const kind = random.below(10);
   if (kind < 4) {
     // VMs need somewhere to go, so most hosts stay in use.
-    if (busy.length * 2 >= hosts.length)
+    if (draining.length * 2 >= hosts.length)
       return undrain(
         pick,
-        busy.map(({ name }) => name),
+        draining.map(({ name }) => name),
       );
     const name = pick(hosts)?.name;
     if (name === undefined) return undefined;
@@ -63,7 +67,7 @@ function choose(state: ClusterState, through: SimulatedHost, pick: Pick, random:
   if (kind < 6)
     return undrain(
       pick,
-      busy.map(({ name }) => name),
+      draining.map(({ name }) => name),
     );
   if (kind < 7) {
     const moves = planRebalance(state, 4).moves.map(({ name, uid, epoch, targetId }) => ({
@@ -88,7 +92,7 @@ function undrain(pick: Pick, names: readonly string[]): Command | undefined {
   return name === undefined ? undefined : { type: 'hostUndrain', name };
 }
 
-function text(command: Command): string {
+function describeCommand(command: Command): string {
   switch (command.type) {
     case 'hostDrain':
       return `the ${command.mode === 'drain' ? 'drain' : 'evacuation'} of ${command.name}, ${command.parallel} at a time`;

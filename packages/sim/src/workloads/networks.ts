@@ -1,8 +1,10 @@
 /**
- * Clients that create and delete VMs on a network with too few addresses for all of them. It is full most of the time,
- * and each address passes from one VM to the next. Some clients request a certain address. On a second network, VMs stay
- * and the rules change. On a third, a bridge of some hosts, VMs compete for ports of the cluster's address. Running
- * VMs join and leave a fourth, and so pass its few addresses on.
+ * Simulates clients of four networks:
+ * - `lan` has too few addresses for the VMs that clients create and delete on it. It is full most of the time, and each
+ *   address passes from one VM to the next. Some clients request a specific address.
+ * - On `inner`, the VMs stay and the rules change.
+ * - On `home`, a bridge of some hosts, VMs compete for ports of the cluster's address.
+ * - Running VMs join and leave `roamed`, and so pass its few addresses on.
  */
 
 import type { Random } from '@n3x/core/base/random';
@@ -24,14 +26,17 @@ const SPEC = networkSpecSchema.parse({
   holdSeconds: HOLD_SECONDS,
   link: { vxlan: 'auto' },
 });
-/** Addresses that VMs request. The hosts have those before. */
+/**
+ * VMs request one of `ADDRESSES` addresses, whose last bytes begin at this value. The hosts have the lower addresses.
+ */
 const FIRST = 7;
 const ADDRESSES = 5;
 
+/** The network whose rules change. */
 const RULED = 'inner';
 const RULED_SPEC = networkSpecSchema.parse({ ipv4: { subnet: '10.1.0.0/24' }, link: { vxlan: 'auto' } });
 const ROLES = ['web', 'db', 'db'];
-/** Mean time in ms between two changes of its rules. */
+/** Mean time in ms between two changes of the network's rules. */
 const RULES_MS = 6_000;
 
 const HOME = 'home';
@@ -54,7 +59,7 @@ const LIFE_MS = 2_000;
 const TIMEOUT_MS = 1_500;
 const PATIENCE_MS = 2_000;
 const RETRY_MS = 100;
-/** How many of a hundred VMs request an address, and how many run. */
+/** The percentages of VMs that request a specific address, and that run. */
 const ASKS_PERCENT = 25;
 const RUNS_PERCENT = 50;
 
@@ -90,7 +95,8 @@ export class NetworkClients {
     const random = this.#random.fork('network');
     this.#ask(random, { type: 'clusterSet', settings: { address: '192.0.2.254' } }, () => undefined);
     this.#ask(random, { type: 'networkCreate', name: NETWORK, spec: SPEC }, () => {
-      for (let number = 1; number <= CLIENTS; number++) this.#rest(this.#random.fork(`client/${number}`), number);
+      for (let number = 1; number <= CLIENTS; number++)
+        this.#scheduleNextVm(this.#random.fork(`client/${number}`), number);
     });
     this.#ask(random, { type: 'networkCreate', name: RULED, spec: RULED_SPEC }, () => {
       for (const [at, role] of ROLES.entries()) {
@@ -102,8 +108,8 @@ export class NetworkClients {
           () => undefined,
         );
       }
-      this.#rule(this.#random.fork('rules'));
-      this.#bridge(this.#random.fork('home'));
+      this.#changeRules(this.#random.fork('rules'));
+      this.#createBridgedNetwork(this.#random.fork('home'));
     });
     const roaming = this.#random.fork(ROAMED);
     this.#ask(roaming, { type: 'networkCreate', name: ROAMED, spec: ROAMED_SPEC }, () => {
@@ -112,12 +118,12 @@ export class NetworkClients {
     });
   }
 
-  /** Creates the network as soon as a host has reported its bridge. */
-  #bridge(random: Random): void {
+  /** Creates the bridged network, retrying until a host has reported its bridge. Then starts that network's VMs. */
+  #createBridgedNetwork(random: Random): void {
     if (this.#stopping) return;
     this.#ask(random, { type: 'networkCreate', name: HOME, spec: HOME_SPEC }, (made) => {
       if (made) for (const name of ['home-1', 'home-2']) this.#publish(random.fork(name), name);
-      else this.#world.timeline.after(PAUSE_MS, () => this.#bridge(random));
+      else this.#world.timeline.after(PAUSE_MS, () => this.#createBridgedNetwork(random));
     });
   }
 
@@ -134,7 +140,10 @@ export class NetworkClients {
     });
   }
 
-  /** Lets a running VM join and leave, again and again. It stays on a lost host, where its guest keeps its address. */
+  /**
+   * Makes a running VM join and leave the network repeatedly. The VM stays on a lost host, where its guest keeps its
+   * address.
+   */
   #roam(random: Random, name: string, step: 'create' | 'join' | 'leave'): void {
     if (this.#stopping) return;
     const tap = { type: 'tap', network: ROAMED };
@@ -153,7 +162,7 @@ export class NetworkClients {
   }
 
   /** Changes the rules now and then. */
-  #rule(random: Random): void {
+  #changeRules(random: Random): void {
     if (this.#stopping) return;
     const who = () => [{ labels: { role: 'web' } }, { labels: { role: 'db' } }, { vm: 'db-1' }][random.below(4)] ?? {};
     const port = TRIED_PORTS[random.below(TRIED_PORTS.length + 1)];
@@ -162,7 +171,7 @@ export class NetworkClients {
     const others: NetworkChanges[] = [{ default: 'open' }, { default: 'closed' }, { rules: [rule], force: true }];
     const changes = others[random.below(5)] ?? { addRule: rule, force: true };
     this.#ask(random, { type: 'networkSet', name: RULED, changes }, () => {
-      this.#world.timeline.after(random.below(2 * RULES_MS), () => this.#rule(random));
+      this.#world.timeline.after(random.below(2 * RULES_MS), () => this.#changeRules(random));
     });
   }
 
@@ -171,14 +180,14 @@ export class NetworkClients {
     this.#stopping = true;
   }
 
-  #rest(random: Random, number: number): void {
+  #scheduleNextVm(random: Random, number: number): void {
     this.#world.timeline.after(random.below(2 * PAUSE_MS), () => {
-      if (!this.#stopping) this.#live(random, number);
+      if (!this.#stopping) this.#createAndDeleteVm(random, number);
     });
   }
 
-  /** The lifetime of one VM, from its creation to its deletion. */
-  #live(random: Random, number: number): void {
+  /** Creates one VM, and deletes it after a random lifetime. */
+  #createAndDeleteVm(random: Random, number: number): void {
     const name = `net-${number}`;
     const ipv4 = `10.0.0.${FIRST + random.below(ADDRESSES)}`;
     const asks = random.below(100) < ASKS_PERCENT;
@@ -188,12 +197,12 @@ export class NetworkClients {
     this.#ask(random, { type: 'vmCreate', name, uid: `n${this.#sequence++}`, spec, power }, (made) => {
       if (!made) this.#refused++;
       this.#world.timeline.after(made ? random.below(2 * LIFE_MS) : 0, () => {
-        this.#ask(random, { type: 'vmDelete', name }, () => this.#rest(random, number));
+        this.#ask(random, { type: 'vmDelete', name }, () => this.#scheduleNextVm(random, number));
       });
     });
   }
 
-  /** Sends a command until a host answers, or until it no longer matters. */
+  /** Sends a command to random hosts until one answers. */
   #ask(random: Random, command: Command, answered: (ok: boolean) => void): void {
     const { timeline } = this.#world;
     const requestId = `net.${this.#sequence++}`;
@@ -209,7 +218,7 @@ export class NetworkClients {
         then();
       };
       const again = (): void => close(() => timeline.after(RETRY_MS, attempt));
-      const leave = host?.command(requestId, command, TIMEOUT_MS, (outcome) => {
+      const cancel = host?.command(requestId, command, TIMEOUT_MS, (outcome) => {
         if (outcome?.type !== 'result') again();
         else {
           close(() => {
@@ -221,10 +230,10 @@ export class NetworkClients {
           });
         }
       });
-      if (leave === undefined) again();
+      if (cancel === undefined) again();
       else {
         timeline.after(PATIENCE_MS, () => {
-          if (isOpen) leave();
+          if (isOpen) cancel();
           again();
         });
       }

@@ -1,4 +1,7 @@
-/** The parts of a run with notifications: receivers, their rules, and users whose VMs fit nowhere. */
+/**
+ * Simulates notifications: receivers, the rules to check, and users who cause warnings by creating VMs that fit on no
+ * host.
+ */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -14,12 +17,15 @@ import type { Parts } from './parts.ts';
 
 const CHANNELS = ['pager', 'phone', SILENT_CHANNEL];
 const HUGE = vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, vcpu: 200 });
-/** More VMs than a channel names. */
+/** More VMs than the maximum number of warnings that are reported individually. */
 const NAMES = Array.from({ length: NAMED_MAX + 4 }, (_, number) => `huge-${number}`);
 
 type Asked = Extract<Command, { type: 'channelCreate' | 'channelTest' | 'vmCreate' | 'vmDelete' }>;
 
-/** Mostly lets one of a few warnings come or go, and sometimes all at once. */
+/**
+ * Returns commands that create the missing channels, test a channel, or create or delete oversized VMs. This usually
+ * starts or ends one warning, and sometimes many at once.
+ */
 function choose(state: ClusterState, random: Random): Asked[] {
   const missing = CHANNELS.filter((name) => state.table('channel').get(name) === undefined);
   const settings = { type: 'webhook', urlFile: '/url', afterSeconds: 1 } as const;

@@ -1,4 +1,6 @@
-/** Operations of clients. Each concerns one object, whose history is checked. */
+/**
+ * Defines workloads and the operations of their clients. Each operation concerns one object, whose history is checked.
+ */
 
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
@@ -8,7 +10,9 @@ import type { ClusterSettings } from '@n3x/core/model/cluster/cluster';
 import type { MirrorEngine } from '@n3x/core/model/mirror/mirror';
 import type { AimedRates } from '../faults/aims.ts';
 
-/** A client's view of a VM. It has only the parts that users control, since the others change on their own. */
+/**
+ * A client's view of a VM. It has only the fields that users control, since the other fields change without a request.
+ */
 export interface VmView {
   readonly uid: string;
   readonly vcpu: number;
@@ -37,7 +41,7 @@ export type Operation =
     }
   | { readonly type: 'read'; readonly object: string };
 
-/** An operation that is given instead of drawn. Plain data. */
+/** An operation that is fixed in advance instead of chosen at random. It is plain data. */
 export interface ScriptedOperation {
   /** Time in ms after the end of the setup. Later if the client is still busy. */
   readonly atMs: number;
@@ -53,7 +57,7 @@ export type Answer =
   /** It had no effect and never will. */
   | { readonly type: 'none' };
 
-/** The input for drawing the next operation. */
+/** The input for choosing the next random operation. */
 export interface OperationSource {
   readonly random: Random;
   /** Unique in the run. */
@@ -62,7 +66,7 @@ export interface OperationSource {
   lastRead(object: string): ReadResult | undefined;
 }
 
-/** A workload: what clients do. */
+/** Defines what clients do in a run. Most optional fields add further users, faults or checks. */
 export interface Workload {
   readonly name: string;
   /** One line for `list`. */
@@ -76,13 +80,13 @@ export interface Workload {
   readonly locks?: true;
   /** Adds users who drain hosts and move VMs. */
   readonly moves?: true;
-  /** With `moves`: these users also keep VMs with a grace, and change it. */
+  /** With `moves`: those users also create VMs with a host-loss grace period, and change that period. */
   readonly graces?: true;
   /** Adds users who roll out new NixOS systems. */
   readonly rollouts?: true;
-  /** These users keep sets of VMs, drain hosts too, and roll out only new kernels. */
+  /** With `rollouts`: those users keep sets of VMs, drain hosts too, and roll out only new kernels. */
   readonly upkeep?: true;
-  /** Hosts of rollouts need slots of the locks that clients claim. */
+  /** Hosts in a rollout need slots of the same locks that clients claim. */
   readonly sharedLocks?: true;
   /** Hosts have hooks around their turns in rollouts. */
   readonly hooks?: true;
@@ -102,17 +106,17 @@ export interface Workload {
   readonly networks?: true;
   /** Adds users who manage sets of VMs. */
   readonly sets?: true;
-  /** Those sets are on a network, and compete for ports of the cluster's address. */
+  /** With `sets`: the sets are on a network, and compete for ports of the cluster's address. */
   readonly published?: true;
-  /** Their bad templates name a host that does not exist. */
+  /** With `sets`: the bad templates name a host that does not exist. */
   readonly stuck?: true;
-  /** Builds have sources, and users move the cluster's on. */
+  /** Builds have sources, and an administrator advances the cluster's sources. */
   readonly sources?: true;
   /** Adds users who get rights, use them and lose them. */
   readonly access?: true;
-  /** Least number of agents at the start. */
+  /** Minimum number of agents at the start. */
   readonly agents?: number;
-  /** Users send bursts of changes, and the last host has a thin link. */
+  /** Users send bursts of changes, and the last host has a link with low bandwidth. */
   readonly bursts?: true;
   /** The servers lose all agents for a while. */
   readonly uplink?: true;
@@ -136,9 +140,12 @@ export interface Workload {
   readonly collections?: true;
   /** Pools can take snapshots. Adds users who mostly work with those, with replicas or clones, or against protected VMs. */
   readonly data?: 'snapshots' | 'replicas' | 'protected' | 'clones';
-  /** With `data`: the disks are fragmented, so the replicas and backups of running VMs are views. */
+  /**
+   * With `data`: the disks are fragmented, so replicas and backups of running VMs use views. A view exposes a volume's
+   * state at one moment without copying it.
+   */
   readonly views?: true;
-  /** The cluster's setting. Without it, failovers lose writes at once, as in an upgraded cluster. */
+  /** The cluster setting of this name. Without it, failovers lose writes at once, as in an upgraded cluster. */
   readonly replicaWaitSeconds?: number;
   /** With `data`: adds backup targets that fail, users of backups, and wall clocks that jump by years. */
   readonly backups?: true;
@@ -160,29 +167,29 @@ export interface Workload {
   readonly poolMoves?: true;
   /** Adds devices, and VMs that compete for them. */
   readonly devices?: true;
-  /** Adds more VMs than fit, which release their room while they are stopped. */
+  /** Adds more VMs than fit. They release their reserved capacity while they are stopped. */
   readonly reservations?: true;
   /** Adds VMs that start after each other. */
   readonly startOrder?: true;
   /** The cluster follows a branch, to which users push. */
   readonly follows?: true;
-  /** It follows a branch with weekly commits, and nobody types a command. */
+  /** The cluster follows a branch with weekly commits, and nobody types a command. */
   readonly unattended?: true;
   /** Adds machines that run the installer. */
   readonly installs?: true;
-  /** Adds guests that migrate live, and faults that aim at them. */
+  /** Adds guests that migrate live, and faults that target their migrations. */
   readonly live?: true;
   /** Whether guests switch in place. */
   readonly switches?: true;
-  /** Whether users ask for changes that wait, turn failovers on and off, and restore VMs that run. */
+  /** Whether users request pending changes, turn failover on and off, and restore running VMs. */
   readonly pending?: true;
   /** Adds images, and VMs that need them. */
   readonly images?: true;
   /** Hosts have mirrored pools. Adds users who keep VMs on these engines. */
   readonly mirrors?: readonly MirrorEngine[];
-  /** These users also grow volumes, and replace peers. */
+  /** With `mirrors`: those users also grow volumes and replace peers. */
   readonly mirrorChanges?: true;
-  /** Their volumes are larger, and the disks below DRBD change blocks and refuse writes. */
+  /** With `mirrors`: the volumes are larger, and the disks below DRBD change blocks and refuse writes. */
   readonly mirrorDamage?: true;
   /** Number of voters. Default: all hosts, or all but one to keep the number odd. */
   readonly voters?: ClusterSettings['voters'];

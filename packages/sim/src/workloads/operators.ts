@@ -1,6 +1,6 @@
 /**
- * The cluster's operators, as far as faults need them. They remove a host that has lost its data and let its machine
- * join as a new host. They also install another build when the current one has to stop.
+ * Simulates the operators who repair the cluster after faults. They remove a host that has lost its data and let its
+ * machine join as a new host. They also install a newer build when a daemon has to stop because of its version.
  */
 import { ERROR_CODES, type N3xError } from '@n3x/core/base/errors';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -22,9 +22,9 @@ export const COMMANDS_READABLE = rule('commands-readable', {
 /** Time in ms until an operator notices a host that is down, and between two checks. */
 const NOTICE_MS = 2_000;
 const LOOK_MS = 1_000;
-/** Time limit for one of their commands, in ms. */
+/** Time limit for an operator's command, in ms. */
 const TIMEOUT_MS = 5_000;
-/** Their client number in the history. */
+/** The operators' client number in the history. */
 const CLIENT = 0;
 
 /** Facts about a run that operators need. */
@@ -73,18 +73,20 @@ export class Operators {
     return left >= Math.floor(voters.length / 2) + 1 + (this.#options.membershipChanges ? 1 : 0);
   }
 
-  /** The daemon of `host` cannot run in its current state. */
+  /**
+   * Handles a daemon that refuses to start: installs a newer build after a version error, and otherwise wipes the host.
+   */
   refused(host: SimulatedHost, error: N3xError): void {
     if (host.isRetired || this.#lost.has(host)) return;
     this.#note(`${host.name} refuses to start: ${error.code}`);
-    if (error.code === ERROR_CODES.version) this.#otherBuild(host, error);
+    if (error.code === ERROR_CODES.version) this.#installNewestBuild(host, error);
     else this.wipe(host);
   }
 
-  /** `host` has lost its data directory, or the data is useless. */
+  /** Wipes the data directory of `host`, which is lost or useless, and then replaces the host. */
   wipe(host: SimulatedHost): void {
     host.wipe();
-    this.#isLost(host, (done) => this.#options.world.join(done));
+    this.#scheduleReplacement(host, (done) => this.#options.world.join(done));
   }
 
   /**
@@ -93,10 +95,10 @@ export class Operators {
    */
   reinstall(host: SimulatedHost, next: (done: () => void) => void): void {
     host.reinstall('power');
-    this.#isLost(host, next);
+    this.#scheduleReplacement(host, next);
   }
 
-  #isLost(host: SimulatedHost, next: (done: () => void) => void): void {
+  #scheduleReplacement(host: SimulatedHost, next: (done: () => void) => void): void {
     this.#lost.add(host);
     this.#note(`${host.name} has lost its data`);
     this.#after(NOTICE_MS, () => this.#replace(host, next));
@@ -121,10 +123,10 @@ export class Operators {
   }
 
   /**
-   * Only two kinds of hosts may have to stop: ones with a build installed against the rules, and non-voters that were
-   * away.
+   * Installs the newest build on a host that had to stop because of its version. Throws unless the host is a non-voter,
+   * which may have been away, or was downgraded against the rules.
    */
-  #otherBuild(host: SimulatedHost, error: N3xError): void {
+  #installNewestBuild(host: SimulatedHost, error: N3xError): void {
     const membership = this.#options.state()?.host(host.id)?.membership;
     if (membership === 'voter' && !host.wasDowngraded) {
       throw new Violation(COMMANDS_READABLE, `${host.name} votes and has to stop: ${error.message}`);
@@ -148,7 +150,8 @@ export class Operators {
     const command = { type: 'hostRemove', name: lost.name, force: false } as const;
     if (member.membership !== 'leaving' && !member.reachable) {
       this.#through()?.command(requestId, command, TIMEOUT_MS, () => undefined);
-      // Its VMs stop permanently at some time from now on, which their users do not expect.
+      // The host's VMs stop permanently at some time from now on. Record that as a write with an unknown result, since
+      // clients do not expect it.
       const { history, world } = this.#options;
       for (const object of history.objects.keys()) {
         if (object.startsWith('vm/')) {
@@ -160,7 +163,7 @@ export class Operators {
     this.#after(LOOK_MS, () => this.#replace(lost, next));
   }
 
-  /** Any running host, in turn. */
+  /** Returns a running host to send a request to, in rotation. */
   #through(): SimulatedHost | undefined {
     const up = this.#options.world.hosts.filter((host) => host.isUp && !host.isRetired);
     return up[this.#sequence % Math.max(1, up.length)];

@@ -1,4 +1,7 @@
-/** The requests of users whose flakes and modules declare images and shares. Many of them must be refused. */
+/**
+ * Chooses the requests of users whose flakes and modules declare their own disk images and shares, called places. The
+ * cluster must refuse many of these requests.
+ */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -34,7 +37,7 @@ const POLICIES: readonly Partial<VmSpecInput>[] = [
   { disposable: true },
 ];
 
-/** What a user looks at for one request. */
+/** The input for choosing one request. */
 export interface View {
   readonly state: ClusterState;
   readonly vm: Vm;
@@ -42,9 +45,13 @@ export interface View {
   readonly random: Random;
 }
 
-type Wish = (view: View) => Command | undefined;
+/** Builds one kind of request, or returns undefined if that kind does not apply now. */
+type RequestMaker = (view: View) => Command | undefined;
 
-/** A source with some places. With `isBroken`, the guest of a module never gets ready. */
+/**
+ * Returns a VM source that declares a random set of places. With `isBroken`, an inline source gets a module whose guest
+ * never becomes ready.
+ */
 function drawSource(kind: VmSpec['source']['kind'], pick: Pick, isBroken = false): VmSpecInput['source'] {
   const names = pick(CONFIGURATIONS) ?? [];
   const text = declaring(names);
@@ -63,49 +70,50 @@ export function drawSpec(kind: VmSpec['source']['kind'], pick: Pick): VmSpec {
   });
 }
 
-const start: Wish = ({ state, pick }) => {
+const start: RequestMaker = ({ state, pick }) => {
   const vm = pick([...state.vms()].filter(({ power }) => power === 'stopped'));
   return vm && { type: 'vmSetPower', name: vm.name, power: 'running' };
 };
 
-const update: Wish = ({ vm: { name, spec, status }, pick, random }) => {
+const update: RequestMaker = ({ vm: { name, spec, status }, pick, random }) => {
   const source = drawSource(spec.source.kind, pick, status.phase === 'running' && random.below(6) === 0);
   return { type: 'vmUpdate', name, spec: vmSpecSchema.parse({ ...spec, source }), rebuild: false };
 };
 
-const rebuild: Wish = ({ vm: { name, spec } }) => ({ type: 'vmUpdate', name, spec, rebuild: true });
+const rebuild: RequestMaker = ({ vm: { name, spec } }) => ({ type: 'vmUpdate', name, spec, rebuild: true });
 
-const shareStorage: Wish = ({ vm: { name, spec } }) => ({
+const shareStorage: RequestMaker = ({ vm: { name, spec } }) => ({
   type: 'vmUpdate',
   name,
   spec: { ...spec, sharedStorage: [SHARED_STORAGE] },
   rebuild: false,
 });
 
-const rollBack: Wish = ({ vm }) => ({ type: 'vmRollback', name: vm.name });
+const rollBack: RequestMaker = ({ vm }) => ({ type: 'vmRollback', name: vm.name });
 
-const adoptVolumes: Wish = ({ vm, random }) => {
+const adoptVolumes: RequestMaker = ({ vm, random }) => {
   const paths = dataPathsIn(JSON.stringify(vm.spec.source)).filter(
     (path) => !path.startsWith('/') && random.below(6) > 0,
   );
   return { type: 'vmAdoptVolumes', name: vm.name, places: paths.map((path) => ({ path, mib: 64 })) };
 };
 
-const release: Wish = ({ vm }) =>
+const release: RequestMaker = ({ vm }) =>
   vm.status.pid === undefined && vm.power === 'running' ? undefined : { type: 'vmRelease', name: vm.name };
 
-const migrate: Wish = ({ state, vm: { name, uid, assignment }, pick }) => {
+const migrate: RequestMaker = ({ state, vm: { name, uid, assignment }, pick }) => {
   const targetId = pick([...state.hosts()])?.id;
   if (assignment === null || targetId === undefined) return undefined;
   return { type: 'vmMove', name, uid, epoch: assignment.epoch, cause: 'migrate', targetId };
 };
 
-const replicate: Wish = ({ vm }) => {
+const replicate: RequestMaker = ({ vm }) => {
   const [volume] = vmVolumes(vm);
   return volume && { type: 'volumeSet', uid: volume.uid, changes: { replicateSeconds: 5, replicas: 2 } };
 };
 
-const rewire: Wish = ({ state, vm, pick, random }) => {
+/** Attaches a volume to a stopped VM or detaches one. If no VM is stopped, it stops one. */
+const rewire: RequestMaker = ({ state, vm, pick, random }) => {
   const stopped = pick([...state.vms()].filter(({ power }) => power === 'stopped'));
   if (stopped === undefined) return { type: 'vmSetPower', name: vm.name, power: 'stopped' };
   const stored = pick([...state.table('volume').all()]);
@@ -117,8 +125,8 @@ const rewire: Wish = ({ state, vm, pick, random }) => {
   return volume && { type: 'volumeDetach', uid: volume.uid };
 };
 
-/** The next step of giving the volume at /var another path, or of taking that back. */
-const rename: Wish = ({ state }) => {
+/** Returns the next step of giving the volume at /var a different path, or of reverting that change. */
+const rename: RequestMaker = ({ state }) => {
   const text = ({ spec }: Vm) => JSON.stringify(spec);
   const vm = [...state.vms()].find((one) => /-(var|renamed)\b/.test(text(one)) && one.spec.disposable !== true);
   if (vm === undefined) return undefined;
@@ -139,16 +147,20 @@ const rename: Wish = ({ state }) => {
   return stored && { type: 'volumeAttach', name, uid: stored.uid, mountPoint: '/var' };
 };
 
-const protect: Wish = ({ vm, random }) => ({ type: 'vmProtect', name: vm.name, isOn: random.below(3) === 0 });
+const protect: RequestMaker = ({ vm, random }) => ({ type: 'vmProtect', name: vm.name, isOn: random.below(3) === 0 });
 
-const remove: Wish = ({ vm, random }) => ({ type: 'vmDelete', name: vm.name, keepVolumes: random.below(2) === 0 });
+const remove: RequestMaker = ({ vm, random }) => ({
+  type: 'vmDelete',
+  name: vm.name,
+  keepVolumes: random.below(2) === 0,
+});
 
-const preempt: Wish = ({ state }) =>
+const preempt: RequestMaker = ({ state }) =>
   state.vm(URGENT) === undefined
     ? { type: 'vmCreate', name: URGENT, uid: `urgent${state.index}`, spec: URGENT_SPEC, power: 'running' }
     : { type: 'vmDelete', name: URGENT };
 
-const WEIGHTS: readonly (readonly [Wish, number])[] = [
+const WEIGHTS: readonly (readonly [RequestMaker, number])[] = [
   [start, 3],
   [update, 4],
   [rebuild, 1],
@@ -164,11 +176,11 @@ const WEIGHTS: readonly (readonly [Wish, number])[] = [
   [remove, 1],
   [preempt, 1],
 ];
-const WISHES = WEIGHTS.flatMap(([wish, weight]) => new Array<Wish>(weight).fill(wish));
+const WEIGHTED_MAKERS = WEIGHTS.flatMap(([wish, weight]) => new Array<RequestMaker>(weight).fill(wish));
 
 /** The next request, if the user has one. */
 export function drawRequest(view: View): Command | undefined {
   // A VM must be left alone for a while to get replicas.
   const isLeftAlone = view.vm.spec.maxLossSeconds !== undefined && view.random.below(6) > 0;
-  return (isLeftAlone ? adoptVolumes : view.pick(WISHES))?.(view);
+  return (isLeftAlone ? adoptVolumes : view.pick(WEIGHTED_MAKERS))?.(view);
 }

@@ -1,4 +1,4 @@
-/** The parts of a run whose guests have their own images and shares. Some of these guests are older than n3x. */
+/** Simulates guests that have their own disk images and shares. Some of them exist before n3x adopts them. */
 import type { Random } from '@n3x/core/base/random';
 import { driverVm } from '@n3x/core/host/vm/want';
 import type { Command } from '@n3x/core/machine/command';
@@ -40,8 +40,8 @@ export function ownDataWorkloads(next: Workload['next']): Record<string, Workloa
   };
 }
 
-/** Does what the API of a host does after an adoption or a release is in the log. */
-function changeMarks({ id, loop, driver }: SimulatedHost): void {
+/** Adopts and releases VMs in the host's driver, as the host's API does once the adoption or release is in the log. */
+function applyAdoptionsAndReleases({ id, loop, driver }: SimulatedHost): void {
   for (const vm of loop?.state.vmsOnHost(id) ?? []) {
     if (vm.releasing === true) {
       if (driver.manages(vm.name)) driver.release(vm.name, vm.uid);
@@ -51,13 +51,13 @@ function changeMarks({ id, loop, driver }: SimulatedHost): void {
   }
 }
 
-/** Whether a user has asked for a build that cannot run, and n3x has none to go back to. */
+/** Whether a user has asked for a build that cannot run, and n3x has no earlier build to return to. */
 function isBroken({ spec, revision, status }: Vm): boolean {
   if (revision?.state !== 'failed') return false;
   return badnessOf(spec) !== '' || (status.reason === 'DataDropped' && revision.restores === undefined);
 }
 
-/** What a run needs to exercise and check S9. */
+/** Exercises and checks safety property S9 for the images and shares of flakes and modules. */
 export class OwnDataParts implements Parts {
   readonly rules: OwnDataRules;
   readonly observer: OwnDataRules;
@@ -99,7 +99,7 @@ export class OwnDataParts implements Parts {
   }
 
   #choose(state: ClusterState, through: SimulatedHost, pick: Pick): Command[] {
-    changeMarks(through);
+    applyAdoptionsAndReleases(through);
     const vms = [...state.vms()].filter(({ name }) => name !== URGENT);
     if (this.#isFinished) {
       const broken = vms.filter((vm) => vm.power === 'running' && !vm.deleting && isBroken(vm));
@@ -112,13 +112,17 @@ export class OwnDataParts implements Parts {
     return [...(request === undefined ? [] : [request]), ...this.#failovers.next(state, vms, pick)];
   }
 
+  /**
+   * Returns a command that creates a guest. For some flakes it instead starts an unmanaged microVM on `host`, and
+   * returns a command to adopt that.
+   */
   #create(host: SimulatedHost, pick: Pick): Command {
     const name = `guest-${++this.#made}`;
     const spec = drawSpec(this.#random.below(2) === 0 ? 'flake' : 'inline', pick);
     const guest = { name, uid: name, spec, power: 'running' } as const;
     if (spec.source.kind === 'inline' || this.#random.below(2) === 0) return { type: 'vmCreate', ...guest };
     host.driver.place(name, name, true, `/nix/store/${spec.source.ref}`);
-    // No watchdog knows the process that it has now.
+    // An adopted guest cannot fail over, because no fencing watchdog knows its current process.
     const { maxLossSeconds: _, ...rest } = spec;
     const isPinned = (host.loop?.state.cluster?.commandFormat ?? 0) < PLACES_SINCE;
     const placement = { ...spec.placement, ...(isPinned && { host: host.name }) };

@@ -1,4 +1,4 @@
-/** A subject that only some workloads have: the twins of its drivers, its rules, and its users. */
+/** Defines the plug-in interface for a feature that only some workloads exercise, such as images or installs. */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { AppliedProposal } from '../checkers/reference-machine.ts';
@@ -6,21 +6,21 @@ import type { Trace } from '../trace/trace.ts';
 import type { WorldObserver } from '../world/observer.ts';
 import type { Tampering } from '../world/tampering.ts';
 
-/** The parts of one subject. */
+/** The parts that one feature adds to a run: its simulated drivers, the rules to check, and its users. */
 export interface Parts {
   readonly rules: {
     readonly counts: Readonly<Record<string, number>>;
     applied(changes: readonly ObjectChange[], applied: AppliedProposal | undefined): void;
   };
   readonly observer?: WorldObserver;
-  /** Time in ms that it needs to settle, beyond that of the cluster. */
+  /** Time in ms that the feature needs to settle, in addition to the cluster's time. */
   readonly settleMs?: number;
-  /** Connects its drivers to every daemon. */
+  /** Extends `inner` so that every daemon is connected to the feature's simulated drivers. */
   around(inner: Tampering): Tampering;
-  /** The users begin. */
+  /** Starts the users. */
   start(trace: Trace): void;
-  /** The users stop, and its own faults end. */
+  /** Stops the users, and ends the feature's own faults. */
   finish(): void;
-  /** The first reason why it has not settled. Undefined when it has. */
+  /** Returns the first reason why the feature has not settled, or undefined once it has. */
   whyNotSettled(state: ClusterState): string | undefined;
 }

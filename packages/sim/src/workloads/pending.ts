@@ -1,4 +1,7 @@
-/** The parts of a run with changes that wait: their users, and faults that aim at each step of a new fence. */
+/**
+ * Simulates pending changes: users who request them, and faults at each step of a fence change, in which a host adds a
+ * guest to its fencing watchdog or removes it.
+ */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -13,13 +16,13 @@ import type { World } from '../world/world.ts';
 import { Asker, type Pick } from './asker.ts';
 import type { Parts } from './parts.ts';
 
-/** VMs with a volume, which are restored while they run. The users of live migrations bring others. */
+/** Number of VMs with a volume that are restored while they run. The users of live migrations create further VMs. */
 const DESKS = 2;
-/** One in so many steps of a fence meets a fault. */
+/** One in this many steps of a fence change gets a fault. */
 const FAULT_ODDS = 8;
-/** The longest fault in ms. That is longer than a lease. */
+/** Maximum duration of a fault in ms. It is longer than a lease. */
 const FAULT_MS = 12_000;
-/** Each request asks for another size of memory, from this one on. */
+/** The first memory size that users request. Each later request uses a new size. */
 const FIRST_MIB = 65;
 
 type Asked = Extract<
@@ -27,13 +30,14 @@ type Asked = Extract<
   { type: 'vmCreate' | 'vmUpdate' | 'vmRestart' | 'vmSetPower' | 'vmRollback' | 'vmSnapshot' | 'vmRestore' }
 >;
 
+/** Returns a command that restores the VM from a random snapshot, or takes a snapshot if it has none. */
 function restoreOf(state: ClusterState, { name }: Vm, pick: Pick): Asked {
   const taken = [...state.table('snapshot').all()].filter(({ vm, moment }) => vm === name && moment !== undefined);
   const snapshot = pick(taken)?.id;
   return snapshot === undefined ? { type: 'vmSnapshot', name } : { type: 'vmRestore', name, snapshot, restart: true };
 }
 
-/** What a run needs to exercise and check changes that wait. */
+/** What a run needs to exercise and check pending changes. */
 export class PendingParts implements Parts {
   readonly observer: PendingRules;
   readonly rules: Parts['rules'];
@@ -42,7 +46,7 @@ export class PendingParts implements Parts {
   #nextMib = FIRST_MIB;
   #users: Asker<Asked> | undefined;
   #trace: Trace | undefined;
-  /** Ends the fault that goes on. */
+  /** Ends the current fault. Undefined while there is none. */
   #repair: (() => void) | undefined;
 
   constructor(world: () => World, random: Random) {
@@ -86,7 +90,7 @@ export class PendingParts implements Parts {
       return { type: 'vmCreate', name: desk, uid: `d${random.below(2 ** 30)}`, spec, power: 'running' };
     }
     const all = [...state.vms()];
-    // The next request should often come between two steps of a fence.
+    // Prefer VMs whose fence is changing, so that requests often arrive between two steps of that change.
     const vm = (random.below(3) === 0 ? pick(all.filter(({ fenceChange }) => fenceChange)) : undefined) ?? pick(all);
     if (vm === undefined) return undefined;
     const { name, generation: ifGeneration } = vm;
@@ -112,12 +116,15 @@ export class PendingParts implements Parts {
     this.observer.applied(changes, applied);
     for (const { before, object } of changes) {
       if (before?.kind !== 'vm' || object?.kind !== 'vm') continue;
-      if (before.fenceChange?.index !== object.fenceChange?.index) this.#strike(object);
+      if (before.fenceChange?.index !== object.fenceChange?.index) this.#injectFault(object);
     }
   }
 
-  /** Kills the daemon of a guest, or cuts it off from the quorum. One fault at a time, beside the profile's faults. */
-  #strike({ name, assignment }: Vm): void {
+  /**
+   * Sometimes kills the daemon of the VM's host, or cuts the host off from the quorum. Only one such fault is active at
+   * a time, in addition to the faults of the run's profile.
+   */
+  #injectFault({ name, assignment }: Vm): void {
     const random = this.#random;
     const { timeline, network } = this.#world();
     const host = this.#world().hostById(assignment?.hostId);
@@ -125,7 +132,7 @@ export class PendingParts implements Parts {
     this.#repair = () => {
       this.#repair = undefined;
     };
-    // No host can crash in the middle of an entry.
+    // Defer the fault, because no host can crash while an entry is being applied.
     timeline.after(random.below(20), () => {
       if (this.#trace === undefined || !host.isUp) return this.#repair?.();
       const isCut = random.below(3) > 0;

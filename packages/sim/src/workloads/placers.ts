@@ -1,6 +1,6 @@
 /**
- * Users who place VMs by hand. They choose a host that has room according to the host that they ask, whose state may be
- * outdated. The scheduler places VMs at the same time, and only `apply` sees both.
+ * Simulates users who place VMs by hand. They choose a host with free capacity from the state of the host that they
+ * ask, which may be outdated. The scheduler places VMs at the same time, and only `apply` sees both placements.
  */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
@@ -25,7 +25,7 @@ export function placers(world: World, random: Random, trace: Trace): Asker<Place
   });
 }
 
-/** One host for several pending VMs, each of which would fit there alone. */
+/** Returns commands that place several pending VMs on one host. The host is chosen to fit the first of them. */
 function choose(state: ClusterState, pick: Pick): Place[] {
   const waiting = [...state.waiting].flatMap((name) => state.vm(name) ?? []);
   const first = pick(waiting);

@@ -1,4 +1,7 @@
-/** The parts of a run whose hosts have two pools, and whose users move volumes between them. */
+/**
+ * Simulates hosts with two pools, and users who move volumes between the pools. A switch is the step of such a move
+ * that changes a volume's pool.
+ */
 import type { Random } from '@n3x/core/base/random';
 import type { LoopInput } from '@n3x/core/loop/input';
 import type { Command } from '@n3x/core/machine/command';
@@ -18,7 +21,10 @@ import type { Parts } from './parts.ts';
 
 const SECOND_POOL = 'fast';
 const POOLS = [DEFAULT_POOL, SECOND_POOL];
-/** Maximum time in ms from the begin of a switch to the mishap that is aimed at it, and until a daemon is back. */
+/**
+ * Maximum time in ms from the start of a switch to the crash that targets it. The next constant bounds the daemon's
+ * further downtime.
+ */
 const AIM_MS = 250;
 const DOWN_MS = 3_000;
 
@@ -71,10 +77,10 @@ export function poolMoveParts(world: () => World, state: () => ClusterState | un
   const rules = new PoolMoveRules(state, () => world().hosts);
   let users: Asker<Command> | undefined;
   let isOn = false;
-  const aimAt = (host: SimulatedHost): void => {
+  const scheduleCrash = (host: SimulatedHost): void => {
     const { timeline } = world();
     const kind = random.below(3) === 0 ? 'power' : 'process';
-    // A switch goes on without its daemon. The power may fail after that, before the log has heard of it.
+    // A switch continues without its daemon. The power may then fail before the log has recorded the result.
     const losesPowerLater = random.below(2) === 0;
     timeline.after(random.below(kind === 'power' ? AIM_MS : AIM_MS / 5), () => {
       if (!isOn || !world().hosts.every(({ isUp, isRetired }) => isUp || isRetired) || !host.isUp) return;
@@ -91,7 +97,7 @@ export function poolMoveParts(world: () => World, state: () => ClusterState | un
       if (machine !== undefined) machine.volumes.secondPool = SECOND_POOL;
       const volumes: VolumePort = {
         perform(token, action) {
-          if (machine !== undefined && action.type === 'switch' && random.below(4) === 0) aimAt(machine);
+          if (machine !== undefined && action.type === 'switch' && random.below(4) === 0) scheduleCrash(machine);
           ports.volumes.perform(token, action);
         },
       };

@@ -1,4 +1,4 @@
-/** VMs in three projects near their quotas. Some turn out larger than requested. */
+/** Chooses operations on VMs in three projects that are near their quotas. Some VMs turn out larger than requested. */
 import type { Random } from '@n3x/core/base/random';
 import type { QuotaChanges } from '@n3x/core/model/project/project';
 import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm/vm';
@@ -10,8 +10,8 @@ const WITH_QUOTAS = ['shop', 'blog'] as const;
 const VMS = 4;
 
 /**
- * The spec of a VM, by its number and variant. Three hosts of 16 have room for most of them. Important VMs must preempt
- * others, which the guarantees may forbid.
+ * Returns the spec of a VM, by its number and variant. Three hosts with 16 vCPUs each can hold most of the VMs.
+ * Important VMs must preempt others, which the projects' guarantees may forbid.
  */
 function specOf(number: number, variant: number): VmSpec {
   const vcpu = [3, 6, 2, 9][number % VMS] ?? 3;

@@ -8,20 +8,21 @@ import type { Pick } from './asker.ts';
 const SET = 'pool';
 const TEMPLATE = vmSpecSchema.parse({ vcpu: 1, memoryMib: 64, source: { kind: 'inline' } });
 
-/** What a user looks at for one request. */
+/** The input for choosing one request. */
 interface View {
   readonly state: ClusterState;
   readonly pick: Pick;
   readonly random: Random;
 }
 
-/** Protects a VM, or now and then lifts that. */
+/** Returns a command that protects a random VM, or occasionally lifts its protection. */
 export function protectOrLift({ state, pick, random }: View): Command | undefined {
   const vm = pick([...state.vms()]);
   return vm && { type: 'vmProtect', name: vm.name, isOn: random.below(8) > 0 };
 }
 
-function ofSet(state: ClusterState, random: Random): Command {
+/** Returns a command that creates, scales or deletes the set, which can delete its VMs. */
+function setRequest(state: ClusterState, random: Random): Command {
   if (state.table('vmset').get(SET) === undefined) {
     const limits = { replicas: 2, maxUnavailable: 1, onFailure: 'rollback' } as const;
     return { type: 'vmSetCreate', name: SET, uid: `pool${state.index}`, template: TEMPLATE, ...limits };
@@ -30,8 +31,11 @@ function ofSet(state: ClusterState, random: Random): Command {
   return { type: 'vmSetScale', name: SET, replicas: random.below(3) };
 }
 
-/** Only for a VM that is protected in the user's view. Otherwise the workload would have no data left. */
-function against(state: ClusterState, vm: Vm, pick: Pick): (Command | undefined)[] {
+/**
+ * Returns commands that would destroy the VM or its data. Call it only for a VM that is protected in the user's view,
+ * or the workload would have no data left.
+ */
+function destructiveRequests(state: ClusterState, vm: Vm, pick: Pick): (Command | undefined)[] {
   const { name, spec, modifiedIndex: ifModifiedIndex } = vm;
   const volume = pick(vm.volumes ?? []);
   const replaced = pick([...state.table('volume').all()].filter(({ formerVm }) => formerVm === name));
@@ -39,7 +43,8 @@ function against(state: ClusterState, vm: Vm, pick: Pick): (Command | undefined)
   return [
     { type: 'vmDelete', name },
     { type: 'vmDelete', name, keepVolumes: true },
-    // The checkers of data know no disposable VMs, so this must not pass after the protection was lifted.
+    // The data checkers do not support disposable VMs. `ifModifiedIndex` makes this update fail if the protection was
+    // lifted meanwhile.
     { type: 'vmUpdate', name, spec: { ...spec, disposable: true }, rebuild: false, ifModifiedIndex },
     volume && { type: 'volumeDetach', uid: volume.uid },
     replaced && { type: 'volumeDelete', uid: replaced.uid },
@@ -50,5 +55,7 @@ function against(state: ClusterState, vm: Vm, pick: Pick): (Command | undefined)
 /** A request that would delete a protected VM or its data. */
 export function destroy({ state, pick, random }: View): Command | undefined {
   const vm = pick([...state.vms()].filter((one) => one.protected === true));
-  return vm === undefined || random.below(4) === 0 ? ofSet(state, random) : pick(against(state, vm, pick));
+  return vm === undefined || random.below(4) === 0
+    ? setRequest(state, random)
+    : pick(destructiveRequests(state, vm, pick));
 }

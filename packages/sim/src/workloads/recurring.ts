@@ -1,4 +1,4 @@
-/** Work of a workload that comes back after random pauses. */
+/** The base class for workload activity that repeats after random pauses. */
 import type { Random } from '@n3x/core/base/random';
 import type { World } from '../world/world.ts';
 
@@ -16,9 +16,9 @@ export abstract class Recurring {
     this.#pauseMs = pauseMs;
   }
 
-  /** Begins. */
+  /** Schedules the first step. */
   start(): void {
-    this.#later();
+    this.#scheduleStep();
   }
 
   /** Takes no more steps. Pending work continues. */
@@ -28,11 +28,11 @@ export abstract class Recurring {
 
   protected abstract step(): void;
 
-  #later(): void {
+  #scheduleStep(): void {
     this.world.timeline.after(this.random.below(2 * this.#pauseMs), () => {
       if (this.isStopping) return;
       this.step();
-      this.#later();
+      this.#scheduleStep();
     });
   }
 }

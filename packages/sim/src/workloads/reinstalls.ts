@@ -66,7 +66,7 @@ export class Reinstalls extends Recurring {
     operators.reinstall(host, (done) => {
       if (kind === 0) this.#join({ name: host.name, former: host }, done);
       else if (kind === 1) this.#giveAway(host, done);
-      else this.#foundOther(host, (former) => this.#join({ name: host.name, former }, done));
+      else this.#runOtherCluster(host, (former) => this.#join({ name: host.name, former }, done));
     });
   }
 
@@ -90,8 +90,11 @@ export class Reinstalls extends Recurring {
     host.command(`other.${number}`, command, 5_000, () => undefined);
   }
 
-  /** Runs another cluster on the machine for a while. `then` receives the remaining host. */
-  #foundOther(former: SimulatedHost, then: (host: SimulatedHost) => void): void {
+  /**
+   * Founds a separate cluster on the machine, runs it for a while, and reinstalls the machine again. `then` receives
+   * that cluster's host.
+   */
+  #runOtherCluster(former: SimulatedHost, then: (host: SimulatedHost) => void): void {
     const { world, random, trace, observer } = this.#options;
     const id = (++this.#clusters).toString(16).padStart(32, 'a');
     const host = world.beside(id, observer).found({ name: former.name, former });

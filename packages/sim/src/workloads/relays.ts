@@ -1,4 +1,4 @@
-/** A cluster whose agents use relays. Where agents are confined, one of them also pretends to be a relay. */
+/** Simulates a cluster whose agents use relays. If agents are confined, one of them also pretends to be a relay. */
 
 import type { Random } from '@n3x/core/base/random';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -11,7 +11,10 @@ import { Recurring } from './recurring.ts';
 /** Mean time between two forged feeds, in ms. */
 const PAUSE_MS = 500;
 
-/** Sends entries that were never committed. They go straight to the loop, because a broken agent dials whom it likes. */
+/**
+ * Sends entries that were never committed. They bypass the network and go straight to a host's loop, because a broken
+ * agent may connect to any host.
+ */
 class FalseRelay extends Recurring {
   readonly #rules: RelayRules;
   /** The last host of the setup is an agent for the whole run. */

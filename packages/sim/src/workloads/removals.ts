@@ -1,4 +1,7 @@
-/** Two agents are removed while they are off, and boot again. Later, a new host reaches only a server that has missed its join. */
+/**
+ * Simulates two agents that are removed while they are off, and then boot again. Later, a new host can reach only a
+ * server that has missed its join.
+ */
 
 import type { Random } from '@n3x/core/base/random';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -12,11 +15,11 @@ import type { Parts } from './parts.ts';
 const REMOVAL_AT_MS = 12_000;
 const JOIN_AT_MS = 30_000;
 const AGAIN_MS = 1_000;
-/** The longest time for which a returning host reaches no member. */
+/** Maximum time in ms for which a returning host reaches no member. */
 const DARK_MS = 22_000;
 const APART_MS = 15_000;
 
-/** Hosts that the others refuse, rightly or not. */
+/** Exercises hosts that the other hosts refuse, rightly or wrongly. */
 export class RemovalParts implements Parts {
   readonly observer: RemovedHosts;
   readonly rules: Parts['rules'];
@@ -92,7 +95,10 @@ export class RemovalParts implements Parts {
     if (this.#off.size > 0) timeline.after(AGAIN_MS, () => this.#remove());
   }
 
-  /** In half of the cases, it only ever reaches one member. */
+  /**
+   * Boots a removed host, which reaches no member for a while. In half of the cases it reaches only one member after
+   * that.
+   */
   #boot(host: SimulatedHost): void {
     const { timeline, network } = this.#world();
     host.keepDown('power');
@@ -103,6 +109,7 @@ export class RemovalParts implements Parts {
     if (this.#random.below(2) === 0) network.block((from, to) => isCut(from, to) && to !== 1);
   }
 
+  /** Cuts a server off, and lets a new agent join that then reaches only this server until the partition ends. */
   #joinUnseen(): void {
     const world = this.#world();
     const server = world.hosts.find((host) => host !== world.leader && host.id !== 1);

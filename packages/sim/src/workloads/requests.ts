@@ -1,4 +1,4 @@
-/** What the ordinary clients of a workload ask for. */
+/** Chooses the operations of a workload's ordinary clients. */
 import { type VmSpec, type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { Operation, OperationSource } from './operation.ts';
 
@@ -13,7 +13,7 @@ function specOf(vcpu: number): VmSpec {
 /** Two specs, so that creating an existing VM is sometimes a conflict. */
 export const SPECS = [specOf(1), specOf(2)] as const;
 
-/** Specs by VM name, with rules and priorities. Three hosts hardly have room for all of them. */
+/** Specs by VM number, with placement rules and priorities. Three hosts hardly have the capacity for all of them. */
 const RULED: readonly Partial<VmSpecInput>[] = [
   { vcpu: 6, labels: { app: 'a' }, placement: { apart: ['app=b'] } },
   { vcpu: 6, labels: { app: 'a' }, placement: { apart: ['app=a'], strategy: 'least-available' }, priority: 3 },
@@ -23,7 +23,7 @@ const RULED: readonly Partial<VmSpecInput>[] = [
   { vcpu: 8, labels: { app: 'b' }, priority: -1, placement: { strategy: 'round-robin' } },
 ];
 
-/** The spec of a VM with rules. The same name and vcpu give the same spec. */
+/** Returns the spec of a VM with placement rules, with `more` extra vCPUs. The same arguments give the same spec. */
 export function ruledSpec(name: string, more: number): VmSpec {
   const rules = RULED[Number(name.slice('vm-'.length)) % RULED.length];
   const spec = vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, ...rules });
@@ -36,7 +36,7 @@ export const BOUND: Partial<VmSpecInput> = { labels: { pair: 'yes' }, placement:
 /** A window longer than any run. */
 const WINDOW = { windowSeconds: 86_400 };
 /** Restart policies by VM name. */
-const CARED: readonly Partial<VmSpecInput>[] = [
+const RESTART_POLICIES: readonly Partial<VmSpecInput>[] = [
   { restart: { policy: 'never' } },
   { restart: { policy: 'on-failure', maxRestarts: 2, ...WINDOW } },
   { restart: { maxRestarts: 1, ...WINDOW } },
@@ -46,19 +46,22 @@ const CARED: readonly Partial<VmSpecInput>[] = [
 ];
 
 /** The spec of a VM with a restart policy. The same name and vcpu give the same spec. */
-function caredSpec(name: string, vcpu: number): VmSpec {
-  const care = CARED[Number(name.slice('vm-'.length)) % CARED.length];
+function restartPolicySpec(name: string, vcpu: number): VmSpec {
+  const care = RESTART_POLICIES[Number(name.slice('vm-'.length)) % RESTART_POLICIES.length];
   return vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 64, vcpu, ...care });
 }
 
-/** Mostly creates VMs and leaves them alone, so that they can end on their own. */
+/**
+ * Returns a write to a VM with a restart policy. It mostly creates VMs and leaves them alone, so that their guests can
+ * exit by themselves.
+ */
 export function careWrite(source: OperationSource): Operation {
   const { random, sequence } = source;
   const name = chooseVm(source);
   const object = `vm/${name}`;
   const kind = random.below(20);
   if (kind < 11) {
-    const spec = caredSpec(name, 1);
+    const spec = restartPolicySpec(name, 1);
     return { type: 'write', object, command: { type: 'vmCreate', name, uid: `u${sequence}`, spec, power: 'running' } };
   }
   if (kind < 16) {
@@ -72,7 +75,7 @@ export function careWrite(source: OperationSource): Operation {
   return { type: 'write', object, command: { type: 'vmDelete', name } };
 }
 
-/** VMs so large that a host has room for only one. The scheduler or users place them. */
+/** VMs so large that only one fits on a host. The scheduler or users place them. */
 export const LARGE = specOf(10);
 export const LARGE_BY_HAND: VmSpec = { ...LARGE, placement: { ...LARGE.placement, strategy: 'manual' } };
 

@@ -1,4 +1,4 @@
-/** The parts of a run with more VMs than fit: users who stop some, start others, and change their sizes. */
+/** Simulates more VMs than fit on the hosts: users stop some, start others, and change their sizes. */
 
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
@@ -12,7 +12,10 @@ import type { World } from '../world/world.ts';
 import { Asker, type Pick } from './asker.ts';
 import type { Parts } from './parts.ts';
 
-/** A host has 32 GiB. The vCPUs differ too, because only they give a simulated guest another runner. */
+/**
+ * VM sizes for hosts with 32 GiB. The vCPUs differ too, because only a change of vCPUs gives a simulated guest a new
+ * runner.
+ */
 const SIZES = [
   { vcpu: 1, memoryMib: 8_192 },
   { vcpu: 2, memoryMib: 14_336 },
@@ -45,13 +48,13 @@ function choose(state: ClusterState, pick: Pick, random: Random): Command[] {
   if (kind < 10) return [{ type: 'vmUpdate', name, spec: { ...vm.spec, ...pick(SIZES) }, rebuild: false }];
   if (kind < 13) return [{ type: 'vmUpdate', name, spec: reserve ? spec : { ...spec, reserve: true }, rebuild: false }];
   if (vm.power === 'stopped') {
-    // An update, like a file, starts a VM without asking for room first.
+    // An update, like an applied file, starts a VM without first checking for free capacity.
     return kind < 20 ? [{ type: 'vmUpdate', name, spec: vm.spec, rebuild: false, power: 'running' }] : [start(name)];
   }
   if (kind < 17) return [{ type: 'vmRestart', name }];
-  const beside = [...state.vmsOnHost(vm.assignment?.hostId)].filter(({ power }) => power === 'stopped');
+  const stoppedNeighbours = [...state.vmsOnHost(vm.assignment?.hostId)].filter(({ power }) => power === 'stopped');
   const stop: Command = { type: 'vmSetPower', name, power: 'stopped' };
-  return kind < 28 ? [stop, ...beside.map((one) => start(one.name))] : [stop];
+  return kind < 28 ? [stop, ...stoppedNeighbours.map((one) => start(one.name))] : [stop];
 }
 
 /** What a run needs to exercise and check reservations. */

@@ -16,7 +16,7 @@ const FLAKES = 12;
 const REBOOT_MS = 15_000;
 
 /** The users who change NixOS systems. With `sharedLocks`, most of their rollouts need a lock. */
-export function rollers(
+export function rolloutUsers(
   world: World,
   random: Random,
   trace: Trace,
@@ -41,7 +41,7 @@ export function rollers(
   });
 }
 
-/** A host that reboots without a rollout claims a slot, or gives it back. */
+/** Returns a command with which a random host claims or releases a lock slot for a reboot outside any rollout. */
 function reboot(state: ClusterState, pick: Pick): Command[] {
   const host = pick([...state.hosts()]);
   const [name = ''] = pick([...LOCK_SLOTS]) ?? [];
@@ -58,7 +58,7 @@ function reboot(state: ClusterState, pick: Pick): Command[] {
   ];
 }
 
-/** The same rollout, whose hosts need slots of a lock. */
+/** Makes the hosts of a new rollout need slots of a random lock. Returns other commands unchanged. */
 function withLock(command: Command, pick: Pick): Command {
   const [lock, lockSlots] = pick([...LOCK_SLOTS]) ?? [];
   if (command.type !== 'rolloutCreate' || lock === undefined || lockSlots === undefined) return command;
@@ -67,21 +67,21 @@ function withLock(command: Command, pick: Pick): Command {
 
 function choose(state: ClusterState, pick: Pick, random: Random): Command | undefined {
   const open = [...state.table('rollout').all()].filter((rollout) => !isFinished(rollout));
-  const some = pick(open);
-  if (some !== undefined && random.below(3) > 0) {
-    if (some.state === 'paused') {
+  const openRollout = pick(open);
+  if (openRollout !== undefined && random.below(3) > 0) {
+    if (openRollout.state === 'paused') {
       const isOver = random.below(2) === 0;
       return {
         type: 'rolloutSet',
-        name: some.name,
+        name: openRollout.name,
         ...(isOver ? { action: 'abort', back: random.below(2) === 0 } : { action: 'resume' }),
       };
     }
-    if (some.state === 'planned') return { type: 'rolloutSet', name: some.name, action: 'start' };
+    if (openRollout.state === 'planned') return { type: 'rolloutSet', name: openRollout.name, action: 'start' };
     if (random.below(8) > 0) return undefined;
     return {
       type: 'rolloutSet',
-      name: some.name,
+      name: openRollout.name,
       ...(random.below(2) === 0 ? { action: 'pause' } : { action: 'abort', back: random.below(2) === 0 }),
     };
   }

@@ -1,4 +1,4 @@
-/** The parts of a run with secrets: the machines' keys and values, their rules, and users. */
+/** Simulates secrets: the machines' keys and values, the rules to check, and users. */
 import type { Random } from '@n3x/core/base/random';
 import { isAnnounced } from '@n3x/core/host/secrets/reconcile';
 import type { Command } from '@n3x/core/machine/command';
@@ -19,7 +19,7 @@ import type { Parts } from './parts.ts';
 
 /** Each VM has its own secret. */
 const VMS = 8;
-/** A machine loses its file of keys at one end of its daemon in so many. */
+/** A machine loses its file of seal keys in one of this many stops of its daemon. */
 const LOSES_KEYS_ONE_IN = 8;
 
 /** What a run needs to exercise and check secrets. */
@@ -116,7 +116,10 @@ export class SecretParts implements Parts {
     host.input({ type: 'sealKeyWanted', replaces });
   }
 
-  /** Like the API, it first needs a key that the cluster knows. */
+  /**
+   * Returns a command that sets the secret. Like the API, it first needs a seal key that the cluster knows, and
+   * otherwise only asks the host for one.
+   */
   #set(state: ClusterState, through: SimulatedHost, name: string): Command[] {
     if (state.cluster === undefined || !isAnnounced(state.host(through.id), this.#machines.of(through).keys)) {
       through.input({ type: 'sealKeyWanted' });
@@ -129,7 +132,10 @@ export class SecretParts implements Parts {
     return [{ type: 'secretSet', name, rotate: false, draft: { baseIndex: known?.changedIndex ?? 0, value } }];
   }
 
-  /** Sets a secret again whose last key a fault has destroyed. If n3x had done that, the run would have ended. */
+  /**
+   * Sets a secret again if a fault has destroyed the last key that opens it. Had n3x itself destroyed the key, the run
+   * would already have failed.
+   */
   #repair(state: ClusterState, through: SimulatedHost): Command[] {
     if (state.index !== this.#state()?.index) return [];
     const living = servers(state)

@@ -21,7 +21,7 @@ const PAUSE_MS = 1_500;
 const TIMEOUT_MS = 5_000;
 /** Time limit for a guest of a set to become ready, in seconds. */
 const READY_SECONDS = 6;
-/** How many of a hundred templates cannot be built, and how many never become ready. */
+/** The percentages of templates that cannot be built, and that never become ready. */
 const BAD_PERCENT = { build: 20, boot: 25 } as const;
 
 /** Actions on whole sets. Most of them start VMs. */
@@ -29,14 +29,14 @@ const ACTIONS = ['restart', 'start', 'restart', 'stop'] as const;
 
 const NETWORK = 'front';
 const NETWORK_SPEC = networkSpecSchema.parse({ ipv4: { subnet: '10.2.0.0/24' }, link: { vxlan: 'auto' } });
-/** A set can hold three ports during updates, so one is always free for the other. */
+/** Number of cluster ports in use. A set can hold three during updates, so one is always free for the other set. */
 const PORTS = 4;
 
 /** Template number `version`, with its defect, if any. */
-function template(isPublished: boolean, version: number, wrong: '' | 'build' | 'boot'): VmSpec {
+function template(isPublished: boolean, version: number, defect: '' | 'build' | 'boot'): VmSpec {
   const forwards = [{ guestPort: 80, clusterPort: 440 + (version % PORTS) }];
   const reach = isPublished ? { interfaces: [{ type: 'tap', network: NETWORK }], forwards } : {};
-  const modules = wrong === '' ? [] : [{ kind: 'text' as const, name: BAD_MODULE, text: wrong }];
+  const modules = defect === '' ? [] : [{ kind: 'text' as const, name: BAD_MODULE, text: defect }];
   return vmSpecSchema.parse({
     source: { kind: 'inline', modules, ...reach },
     vcpu: 1,
@@ -68,12 +68,15 @@ export class SetKeepers {
     this.#state = state;
   }
 
-  /** Begins. Published sets have a network and a port of the cluster's address. `getsStuck`: no VM can get a bad template. */
+  /**
+   * Starts the requests. With `isPublished`, sets have a network and a port of the cluster's address. With `getsStuck`,
+   * bad templates also name a missing host, so that no VM can get them.
+   */
   start(isPublished: boolean, getsStuck: boolean): void {
     this.#getsStuck = getsStuck;
     this.#isPublished = isPublished;
     this.#world.timeline.after(this.#random.below(2 * PAUSE_MS), () => {
-      const command = this.#stopping ? this.#last() : this.#choose();
+      const command = this.#stopping ? this.#repairRequest() : this.#choose();
       if (command !== undefined) this.#ask(command);
       this.start(isPublished, getsStuck);
     });
@@ -151,8 +154,11 @@ export class SetKeepers {
     };
   }
 
-  /** A working template or a start, for a set that is stopped or whose update failed. */
-  #last(): Command | undefined {
+  /**
+   * Returns a command that repairs a set: a start if the set is stopped, or a working template if its template is bad
+   * or its update failed.
+   */
+  #repairRequest(): Command | undefined {
     for (const set of this.#state()?.table('vmset').all() ?? []) {
       const now = templateRevision(set, set.current);
       const isBad = now?.template.source.kind === 'inline' && now.template.source.modules.length > 0;

@@ -1,9 +1,9 @@
-/** The parts of a run with shaped hosts: their kernels, the rules, and admins who cut hosts off. */
+/** Simulates traffic shaping: the hosts' kernels, the rules to check, and admins who cut hosts off. */
 import type { Random } from '@n3x/core/base/random';
 import type { LoopInput } from '@n3x/core/loop/input';
 import type { NetworkCommand } from '@n3x/core/machine/network/commands';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { builtInFigures, SHAPES } from '@n3x/core/model/host/link-profile';
+import { builtInParams, SHAPES } from '@n3x/core/model/host/link-profile';
 import type { ShapingAction, ShapingPort } from '@n3x/core/ports/shaping';
 import { ShapingRules } from '../checkers/shaping.ts';
 import type { Trace } from '../trace/trace.ts';
@@ -16,7 +16,7 @@ import type { Parts } from './parts.ts';
 
 type Asked = NetworkCommand<'hostShape' | 'linkProfileCreate'>;
 
-const DEAD = { name: 'dead', links: { ...builtInFigures('default'), lossPermille: 1_000 } };
+const DEAD = { name: 'dead', links: { ...builtInParams('default'), lossPermille: 1_000 } };
 
 function choose(state: ClusterState, pick: Pick): Asked[] {
   if (state.cluster?.linkProfiles === undefined) return [{ type: 'linkProfileCreate', ...DEAD }];
@@ -36,7 +36,7 @@ export class ShapingParts implements Parts {
   };
   readonly #world: () => World;
   readonly #random: Random;
-  /** What the kernel of each host carries out. It outlives the daemon. */
+  /** The shaping that each host's kernel currently applies, by host id. It outlives the daemon. */
   readonly #kernels = new Map<number, { readonly index: number }>();
   #users: Asker<Asked> | undefined;
 

@@ -26,7 +26,10 @@ const KEPT = 5;
 /** Prefix of the request ids of these users. */
 export const SNAPSHOT_USER = 'snapshot-user';
 
-/** How the VMs fail over, by their number: automatically, when a user asks, or after their host was removed. */
+/**
+ * The failover settings of the VMs, by their number: they fail over automatically, when a user asks, or after their
+ * host was removed.
+ */
 const FAILOVERS: Readonly<Record<NonNullable<Workload['data']>, readonly Partial<VmSpecInput>[]>> = {
   snapshots: [{ failover: 'restart' }, { failover: 'stay' }, { failover: 'restart' }, { failover: 'stay' }],
   protected: [{ failover: 'restart' }, { failover: 'stay' }],
@@ -34,7 +37,7 @@ const FAILOVERS: Readonly<Record<NonNullable<Workload['data']>, readonly Partial
   replicas: [
     { failover: 'restart', maxLossSeconds: 24 },
     { failover: 'restart', maxLossSeconds: 15 },
-    // Its replica often passes the limit while it waits.
+    // This VM's replica often exceeds `maxLossSeconds` during the grace period.
     { failover: 'restart', maxLossSeconds: 15, hostLossGraceSeconds: 3 },
     { failover: 'restart', maxLossSeconds: 15 },
     { failover: 'restart' },
@@ -43,10 +46,10 @@ const FAILOVERS: Readonly<Record<NonNullable<Workload['data']>, readonly Partial
     { failover: 'stay' },
   ],
 };
-/** No user asks for a failover of these VMs, so it shows when the leader leaves them waiting. */
+/** No user asks for a failover of these VMs, so a run notices if the leader leaves them waiting. */
 const UNATTENDED: readonly string[] = ['db-0', 'db-1'];
 
-/** What a user looks at for one request. */
+/** The input for choosing one request. */
 interface View {
   readonly state: ClusterState;
   readonly vm: Vm;
@@ -57,8 +60,8 @@ interface View {
   readonly random: Random;
 }
 
-/** One kind of request. */
-type Wish = (view: View) => Command | undefined;
+/** Builds one kind of request, or returns undefined if that kind does not apply now. */
+type RequestMaker = (view: View) => Command | undefined;
 
 /** The snapshots of a volume, the newest first. */
 function snapshotsOf(state: ClusterState, volume: VmVolume | StoredVolume): Snapshot[] {
@@ -67,37 +70,40 @@ function snapshotsOf(state: ClusterState, volume: VmVolume | StoredVolume): Snap
     .sort((a, b) => snapshotIndex(b.id) - snapshotIndex(a.id));
 }
 
-function isStill({ power, status }: Vm): boolean {
+function isStopped({ power, status }: Vm): boolean {
   return power === 'stopped' && status.phase === 'stopped';
 }
 
-/** A request that needs a stopped VM. The user usually stops it first. */
-function whenStill(wish: Wish): Wish {
+/**
+ * Wraps a request that needs a stopped VM. If the VM is not stopped, the user sometimes stops it instead of sending the
+ * request.
+ */
+function needingStoppedVm(wish: RequestMaker): RequestMaker {
   return (view) =>
-    isStill(view.vm) || view.random.below(3) > 0
+    isStopped(view.vm) || view.random.below(3) > 0
       ? wish(view)
       : { type: 'vmSetPower', name: view.vm.name, power: 'stopped' };
 }
 
-const idle: Wish = () => undefined;
+const idle: RequestMaker = () => undefined;
 
-const start: Wish = ({ vm }) =>
+const start: RequestMaker = ({ vm }) =>
   vm.power === 'stopped' ? { type: 'vmSetPower', name: vm.name, power: 'running' } : undefined;
 
-const take: Wish = ({ vm, volume, stored, random }) => {
+const take: RequestMaker = ({ vm, volume, stored, random }) => {
   const uid = [undefined, undefined, volume, stored][random.below(4)]?.uid;
   if (uid !== undefined) return { type: 'volumeSnapshot', uid };
   return { type: 'vmSnapshot', name: vm.name, ...(random.below(3) === 0 ? { quiesce: true } : {}) };
 };
 
-const drop: Wish = ({ state, pick, random }) => {
+const drop: RequestMaker = ({ state, pick, random }) => {
   const all = [...state.table('snapshot').all()];
   const own = all.filter(({ purpose }) => purpose === 'user');
   const snapshot = pick(own.length > KEPT ? own : random.below(4) === 0 ? all : []);
   return snapshot && { type: 'snapshotDelete', id: snapshot.id };
 };
 
-const restore: Wish = whenStill(({ state, vm, volume, stored, pick, random }) => {
+const restore: RequestMaker = needingStoppedVm(({ state, vm, volume, stored, pick, random }) => {
   const kind = random.below(6);
   const chosen = kind === 0 ? stored : volume;
   const snapshot = chosen && pick(snapshotsOf(state, chosen))?.id;
@@ -106,24 +112,25 @@ const restore: Wish = whenStill(({ state, vm, volume, stored, pick, random }) =>
   return { type: 'volumeRestore', uid: chosen.uid, snapshot, ...(kind === 1 ? { as: `copy-${state.index}` } : {}) };
 });
 
-const grow: Wish = ({ volume, stored, pick }) => {
+const grow: RequestMaker = ({ volume, stored, pick }) => {
   const chosen = pick([volume, volume, stored]);
   return chosen && { type: 'volumeGrow', uid: chosen.uid, sizeMib: chosen.sizeMib + 16 };
 };
 
-const schedule: Wish = ({ volume, random }) => {
+const schedule: RequestMaker = ({ volume, random }) => {
   const snapshotSeconds = random.below(4) === 0 ? null : 5;
   const changes = { snapshotSeconds, retention: { last: 1 + random.below(2) } };
   return volume && { type: 'volumeSet', uid: volume.uid, changes };
 };
 
-const replicate: Wish = ({ volume, random }) => {
+const replicate: RequestMaker = ({ volume, random }) => {
   if (volume === undefined || (volume.protection?.replicateSeconds === 5 && random.below(4) > 0)) return undefined;
   const changes = { replicateSeconds: random.below(8) === 0 ? 0 : 5, replicas: random.below(3) === 0 ? 1 : 2 };
   return { type: 'volumeSet', uid: volume.uid, changes };
 };
 
-const rewire: Wish = whenStill(({ vm, volume, stored, pick, random }) => {
+/** Creates, detaches or attaches a volume. */
+const rewire: RequestMaker = needingStoppedVm(({ vm, volume, stored, pick, random }) => {
   const name = pick(NAMES) ?? 'data';
   const kind = random.below(5);
   if (kind === 0) return { type: 'volumeCreate', name: vm.name, volume: { name, sizeMib: 64, fsType: 'ext4' } };
@@ -131,7 +138,7 @@ const rewire: Wish = whenStill(({ vm, volume, stored, pick, random }) => {
   return stored && { type: 'volumeAttach', name: vm.name, uid: stored.uid, as: name };
 });
 
-const move: Wish = ({ state, vm, stored, pick, random }) => {
+const move: RequestMaker = ({ state, vm, stored, pick, random }) => {
   const { name, uid, assignment, moving } = atItsData(state, vm);
   const host = pick([...state.hosts()]);
   if (host === undefined) return undefined;
@@ -141,10 +148,10 @@ const move: Wish = ({ state, vm, stored, pick, random }) => {
   return { type: 'vmMove', name, uid, epoch: assignment.epoch, cause: 'migrate', targetId: host.id };
 };
 
-const drain: Wish = ({ state, pick, random }) => {
+const drain: RequestMaker = ({ state, pick, random }) => {
   const busy = [...state.hosts()].find((host) => host.drain !== undefined);
   if (busy !== undefined) return busy.drain?.outcome && { type: 'hostUndrain', name: busy.name };
-  // A host with the data of a parked VM comes first.
+  // Prefer a host that holds the data of a VM without an assignment.
   const parked = state.vm([...state.indexes.unassignedWithData].sort()[0]);
   const host = state.host(parked && atItsData(state, parked).assignment?.hostId) ?? pick([...state.hosts()]);
   return (
@@ -152,31 +159,31 @@ const drain: Wish = ({ state, pick, random }) => {
   );
 };
 
-/** Replicas need hosts, so a drain does not last. */
-const undrain: Wish = ({ state }) => {
+/** Ends a drain. Replicas need hosts, so drains must not last. */
+const undrain: RequestMaker = ({ state }) => {
   const host = [...state.hosts()].find(({ drain }) => drain !== undefined);
   return host && { type: 'hostUndrain', name: host.name };
 };
 
 /** A host leaves as soon as its drain has ended, unless the cluster is small. */
-const leave: Wish = ({ state }) => {
+const leave: RequestMaker = ({ state }) => {
   const hosts = [...state.hosts()];
   const drained = hosts.find((host) => host.drain?.outcome === 'drained');
   const isSpare = hosts.filter(({ membership, reachable }) => membership === 'voter' && reachable).length >= 5;
   return isSpare && drained !== undefined ? { type: 'hostLeave', name: drained.name } : undefined;
 };
 
-const tidy: Wish = ({ state, vm, stored, random }) => {
+const tidy: RequestMaker = ({ state, vm, stored, random }) => {
   if (state.table('volume').size > KEPT) return stored && { type: 'volumeDelete', uid: stored.uid };
   return random.below(4) === 0 ? { type: 'vmDelete', name: vm.name, keepVolumes: random.below(2) === 0 } : undefined;
 };
 
-/** Each request as often as its weight says. */
-function weighted(...weights: (readonly [Wish, number])[]): readonly Wish[] {
-  return weights.flatMap(([wish, weight]) => new Array<Wish>(weight).fill(wish));
+/** Returns a list that repeats each request by its weight, for a uniform pick. */
+function weighted(...weights: (readonly [RequestMaker, number])[]): readonly RequestMaker[] {
+  return weights.flatMap(([wish, weight]) => new Array<RequestMaker>(weight).fill(wish));
 }
 
-const WISHES: Readonly<Record<NonNullable<Workload['data']>, readonly Wish[]>> = {
+const REQUESTS_BY_WORKLOAD: Readonly<Record<NonNullable<Workload['data']>, readonly RequestMaker[]>> = {
   snapshots: weighted(
     ...([
       [start, 5],
@@ -227,7 +234,7 @@ function create(name: string, uid: string, failover: Partial<VmSpecInput> | unde
 }
 
 /** Asks for replicas of the VMs that no user has decided about yet. */
-function protect(vms: readonly Vm[], random: Random): Command[] {
+function requestReplicas(vms: readonly Vm[], random: Random): Command[] {
   return vms.flatMap((vm): Command[] => {
     const [volume] = vmVolumes(vm);
     if (volume === undefined || vmVolumes(vm).some(({ protection }) => protection !== undefined)) return [];
@@ -237,13 +244,17 @@ function protect(vms: readonly Vm[], random: Random): Command[] {
 }
 
 /**
- * Whether the wall clocks of a run agree. The age of a replica is known only then, so most runs with replicas need that.
+ * Decides whether the wall clocks of a run agree. The age of a replica is known only if they do, so they agree in most
+ * runs with replicas.
  */
 export function clocksAgree({ data }: Workload, random: Random): boolean {
   return data === 'replicas' && random.below(8) > 0;
 }
 
-/** What the pools of a host can do in a workload. One host can only copy, but with replicas only for every fourth seed. */
+/**
+ * Returns how the pools of a host take snapshots in a workload, or undefined if they take none. Usually one host can
+ * only copy. With replicas, that holds only for every fourth seed.
+ */
 export function poolsOf(
   { data, live, lostChanges, images, mirrors, backups }: Workload,
   seed: number,
@@ -272,25 +283,25 @@ export function snapshotUsers(
   const hasQuotas = quotas === true;
   let made = 0;
   const failovers = new FailoverRequests(random, stops);
-  const wish = (state: ClusterState, pick: Pick): Command[] => {
+  const nextRequests = (state: ClusterState, pick: Pick): Command[] => {
     const number = random.below(FAILOVERS[about].length);
     const isAny = about === 'clones' && state.vmCount >= FAILOVERS[about].length;
     const vm = isAny ? pick([...state.vms()]) : state.vm(`db-${number}`);
     if (vm === undefined) return [create(`db-${number}`, `d${++made}`, FAILOVERS[about][number], random)];
     const volume = pick(vmVolumes(vm));
     const stored = pick([...state.table('volume').all()]);
-    const command = pick(WISHES[about])?.({ state, vm, volume, stored, pick, random });
+    const command = pick(REQUESTS_BY_WORKLOAD[about])?.({ state, vm, volume, stored, pick, random });
     return [...(command === undefined ? [] : [command]), ...(hasQuotas ? tightQuotas(state, pick, random) : [])];
   };
   return new Asker(world, random, trace, {
     name: SNAPSHOT_USER,
     pauseMs: 200,
     choose: (state, _through, pick) => {
-      if (about !== 'replicas') return wish(state, pick);
+      if (about !== 'replicas') return nextRequests(state, pick);
       if (made === 0) return FAILOVERS[about].map((spec, at) => create(`db-${at}`, `d${++made}`, spec, random));
       const vms = [...state.vms()];
       const attended = vms.filter(({ name }) => !UNATTENDED.includes(name));
-      return [...protect(vms, random), ...wish(state, pick), ...failovers.next(state, attended, pick)];
+      return [...requestReplicas(vms, random), ...nextRequests(state, pick), ...failovers.next(state, attended, pick)];
     },
     text: ({ type, ...fields }) => {
       const words = Object.entries(fields).flatMap(([key, value]) =>

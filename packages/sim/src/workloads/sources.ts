@@ -1,4 +1,7 @@
-/** Users who create and update VMs and sets, while an administrator moves the cluster's sources on. */
+/**
+ * Simulates users who create and update VMs and sets, while an administrator pins the cluster's sources to new
+ * versions.
+ */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import { type VmSpec, vmSpecSchema } from '@n3x/core/model/vm/vm';

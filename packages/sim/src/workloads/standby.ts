@@ -1,4 +1,4 @@
-/** The parts of a run with standby hosts: Nix stores, their rules, and users whose VMs get new runners. */
+/** Simulates standby hosts: Nix stores, the rules to check, and users whose VMs get new runners. */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -15,7 +15,10 @@ const VMS = 6;
 
 type Asked = Extract<Command, { type: 'vmCreate' | 'vmUpdate' | 'vmRollback' | 'vmSetPower' | 'vmDelete' }>;
 
-/** Mostly leaves VMs alone, so that they live to see a failover. Large ones do not fit on every standby host. */
+/**
+ * Returns the next request, if any. Users mostly leave VMs alone, so that the VMs last until a failover. Large VMs do
+ * not fit on every standby host.
+ */
 function choose(state: ClusterState, random: Random): Asked[] {
   const number = random.below(VMS);
   const name = `app-${number}`;

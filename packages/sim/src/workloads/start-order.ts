@@ -1,4 +1,4 @@
-/** The parts of a run with a start order: users who chain a few VMs, and start, stop, rename and delete them. */
+/** Simulates the start order: users make a few VMs depend on each other, and start, stop, rename and delete them. */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -19,6 +19,7 @@ const LONG = 3_600;
 
 type Asked = Extract<Command, { type: 'vmCreate' | 'vmUpdate' | 'vmDelete' | 'vmSetPower' | 'vmRestart' | 'vmRename' }>;
 
+/** Returns spec fields that make a VM start after one or two of `candidates`. */
 function orderOf(candidates: readonly string[], pick: Pick, random: Random): Partial<VmSpec> {
   const after = [...new Set([pick(candidates), random.below(3) === 0 ? pick(candidates) : undefined])];
   const names = after.filter((name) => name !== undefined).sort();

@@ -1,4 +1,4 @@
-/** The subjects that a workload adds to a run. */
+/** Creates the parts for the optional features that a workload adds to a run. */
 
 import type { Random } from '@n3x/core/base/random';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -33,7 +33,7 @@ import { UnattendedParts } from './unattended.ts';
 import { uplinkParts } from './uplink.ts';
 import { vouchingParts } from './vouching.ts';
 
-/** The subjects that strain the links between hosts. */
+/** Yields the parts that strain the links between hosts. */
 function* linkParts(
   workload: RunOptions['workload'],
   world: () => World,
@@ -45,7 +45,7 @@ function* linkParts(
   if (workload.congestion) yield congestionParts(world, random.fork('congestion'), isCalm);
 }
 
-/** Their parts. */
+/** Returns the parts of all features that the workload enables. */
 export function partsOf(
   { workload, profile, faults, durationMs }: RunOptions,
   world: () => World,

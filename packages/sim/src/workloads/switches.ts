@@ -1,4 +1,7 @@
-/** The parts of a run with switches: users who update and roll back guests and a set, and faults that aim at each phase. */
+/**
+ * Simulates switches, in which a running guest activates a new system without a reboot. Users update and roll back
+ * guests and a set, and faults are injected at each phase.
+ */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -16,14 +19,20 @@ import type { World } from '../world/world.ts';
 import { Asker, type Pick } from './asker.ts';
 import type { Parts } from './parts.ts';
 
-/** VMs that stay where they are. The users of live migrations bring others. */
+/** Number of VMs that stay on their hosts. The users of live migrations create further VMs. */
 const SITES = 4;
 const SET = 'farm';
-/** Most sources are well. `hang`: the activation never ends. `kernel`: it needs a reboot. */
+/**
+ * The behaviours of new sources. Most are healthy (`well`). With `hang`, the activation never ends. With `kernel`, it
+ * needs a reboot.
+ */
 const KINDS = ['well', 'well', 'well', 'well', 'well', 'unit', 'unit', 'hang', 'kernel'];
-/** One in so many phases meets a fault. */
+/** One in this many phases gets a fault. */
 const FAULT_ODDS = 24;
-/** The longest fault in ms. The timer of a guest fires within the long one, which comes once in a run. */
+/**
+ * Maximum duration of an ordinary fault in ms. The long fault happens at most once in a run, and lasts until the
+ * guest's revert timer has fired.
+ */
 const FAULT_MS = 3_000;
 const LONG_FAULT_MS = 90_000;
 
@@ -44,15 +53,15 @@ function choose(state: ClusterState, pick: Pick, random: Random): Asked[] {
   const onFailure = pick(['rollback', 'pause', 'keep'] as const) ?? 'rollback';
   if (set === undefined)
     return [{ type: 'vmSetCreate', name: SET, uid, template: first, replicas: 2, maxUnavailable: 1, onFailure }];
-  // The next update should sometimes come between a verdict and its confirmation.
+  // Prefer VMs whose switch has succeeded but is not yet confirmed, so that some updates arrive in between.
   const unconfirmed = [...state.vms()].filter(
     ({ status, revision }) => status.switching && revision?.state === 'ready',
   );
   const vm = pick(unconfirmed) ?? pick([...state.vms()]);
   if (vm === undefined || (vm.revision?.state === 'pending' && random.below(4) > 0)) return [];
-  // A VM that keeps a source which cannot be built never runs again.
-  const goesBack = vm.memberOf === undefined && lastReady(vm.revisions ?? []) !== undefined;
-  const text = pick(goesBack ? [...KINDS, 'build'] : KINDS) ?? '';
+  // Use a source that cannot be built only if the VM can roll back. A VM that keeps such a source never runs again.
+  const canRollBack = vm.memberOf === undefined && lastReady(vm.revisions ?? []) !== undefined;
+  const text = pick(canRollBack ? [...KINDS, 'build'] : KINDS) ?? '';
   if (vm.memberOf !== undefined)
     return random.below(3) > 0
       ? []
@@ -67,7 +76,7 @@ function choose(state: ClusterState, pick: Pick, random: Random): Asked[] {
 export class SwitchParts implements Parts {
   readonly rules: SwitchRules;
   readonly observer: SwitchRules;
-  /** A guest's timer, and the reboot that may follow it. */
+  /** Covers a guest's revert timer, and the reboot that may follow it. */
   readonly settleMs = 150_000;
   readonly #world: () => World;
   readonly #random: Random;
@@ -75,7 +84,7 @@ export class SwitchParts implements Parts {
   #users: Asker<Asked> | undefined;
   #trace: Trace | undefined;
   #hadLongFault = false;
-  /** Ends the fault that goes on. */
+  /** Ends the current fault. Undefined while there is none. */
   #repair: (() => void) | undefined;
 
   constructor(world: () => World, random: Random) {
@@ -83,7 +92,7 @@ export class SwitchParts implements Parts {
     this.#random = random;
     this.rules = new SwitchRules(world);
     this.observer = this.rules;
-    this.#switches = new SimulatedSwitches(world, random.fork('guests'), (host, vm) => this.#strike(host, vm));
+    this.#switches = new SimulatedSwitches(world, random.fork('guests'), (host, vm) => this.#injectFault(host, vm));
   }
 
   around(inner: Tampering): Tampering {
@@ -118,8 +127,11 @@ export class SwitchParts implements Parts {
     return this.rules.whyNotSettled(state);
   }
 
-  /** Kills the daemon of a guest, or cuts it off from the quorum. One fault at a time, beside the profile's faults. */
-  #strike(host: SimulatedHost, { lastSwitch, fenced }: MicroVm): void {
+  /**
+   * Sometimes kills the daemon of the guest's host, or cuts the host off from the quorum. Only one such fault is active
+   * at a time, in addition to the faults of the run's profile.
+   */
+  #injectFault(host: SimulatedHost, { lastSwitch, fenced }: MicroVm): void {
     const phase = lastSwitch?.phase;
     if (phase === 'reverted') this.rules.counts.switchTimers += 1;
     // A guest with a lease would be frozen long before its timer fires.

@@ -1,6 +1,7 @@
 /**
- * A follow that is left alone. Each Monday a commit changes every host and guest, and Sunday's window opens some seconds
- * later. One guest is sick for weeks, the agent host is often off, Git has outages, and some commits are bad.
+ * Simulates a follow that runs for weeks without any user action. Each Monday a commit changes every host and guest,
+ * and Sunday's maintenance window opens some seconds later. One guest keeps failing for weeks, the agent host is often
+ * off, Git has outages, and some commits are bad.
  */
 import type { Random } from '@n3x/core/base/random';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -18,11 +19,17 @@ import { FollowPorts } from './follow-port.ts';
 import { creation } from './follows.ts';
 import type { Parts } from './parts.ts';
 
-/** A run has a weekly commit for each so many ms of its duration. The weeks may last longer, and go on after the faults. */
+/**
+ * A run gets one weekly commit per this many ms of its duration. The simulated weeks may take longer, and continue
+ * after the faults end.
+ */
 export const WEEK_MS = 30_000;
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
-/** Longest times in ms: from a push until its window, of an outage, and of a commit under faults. */
+/**
+ * Maximum times in ms, in this order: from a push until its window, of a Git outage, and for applying a commit under
+ * faults.
+ */
 const WAIT_MS = 12_000;
 const OUTAGE_MS = 25_000;
 const COMMIT_MS = 400_000;
@@ -30,11 +37,11 @@ const LOOK_MS = 500;
 
 const HEALTHY = ['app', 'db', 'web'];
 const SET = 'web';
-/** The guest that is sick at times, and the one on the host that is often off. Each comes before a healthy one. */
+/** The guest that fails at times, and the guest on the host that is often off. Each comes before a healthy guest. */
 const FRAIL = 'blog';
 const GAMES = 'games';
 
-/** What a run needs to leave a follow alone. */
+/** Exercises and checks a follow that nobody attends. */
 export class UnattendedParts implements Parts {
   readonly rules: Parts['rules'];
   readonly observer: FollowRules;
@@ -123,14 +130,14 @@ export class UnattendedParts implements Parts {
     return this.#random.below(count) === 0;
   }
 
-  /** Runs `then` once `isSo` holds, or `limitMs` has passed. */
-  #when(isSo: () => boolean, limitMs: number, then: () => void): void {
+  /** Runs `then` once `condition` holds, or `limitMs` has passed. */
+  #when(condition: () => boolean, limitMs: number, then: () => void): void {
     this.#world().timeline.after(LOOK_MS, () =>
-      isSo() || limitMs <= 0 ? then() : this.#when(isSo, limitMs - LOOK_MS, then),
+      condition() || limitMs <= 0 ? then() : this.#when(condition, limitMs - LOOK_MS, then),
     );
   }
 
-  /** Sets all clocks to this hour, at least `days` ahead. */
+  /** Advances all wall clocks to the given hour of the day, at least `days` ahead. */
   #jump(days: number, hour: number): void {
     const { leader, hosts } = this.#world();
     const wallMs = (leader ?? hosts[0])?.clock.wallMs ?? 0;
@@ -138,6 +145,7 @@ export class UnattendedParts implements Parts {
     for (const { clock } of hosts) clock.jumpWall(wallMs + byMs - clock.wallMs);
   }
 
+  /** Pushes the week's commit, which changes every guest and host. With `flaw`, one healthy guest fails in that way. */
   #push(week: number, flaw: DeclaredGuest['flaw']): Commit {
     const victim = HEALTHY[this.#random.below(HEALTHY.length)];
     const guests = [...HEALTHY, FRAIL, GAMES].map((name): [string, DeclaredGuest] => [
@@ -181,7 +189,7 @@ export class UnattendedParts implements Parts {
     else agent.start();
   }
 
-  /** The server is away for all, or for the builds of one host. */
+  /** Makes the Git server unreachable for a while: for everybody, or for the builds of one host. */
   #outage(): void {
     const { hosts, timeline } = this.#world();
     const host = this.#oneIn(2) ? undefined : hosts[this.#random.below(hosts.length)]?.name;
@@ -195,6 +203,7 @@ export class UnattendedParts implements Parts {
     });
   }
 
+  /** Starts a week: changes the state of the failing guest and the agent host at random, and pushes a commit. */
   #monday(): void {
     const week = ++this.#counts.weeks;
     this.#jump(0, 12);
@@ -202,7 +211,8 @@ export class UnattendedParts implements Parts {
     this.#setOff(this.#oneIn(2));
     this.#counts.weeksWithSickGuest += Number(this.#isSick);
     this.#counts.weeksWithoutHost += Number(this.#isOff);
-    // The guests before one that does not boot keep its commit, so that one is never the last.
+    // If a guest does not boot, the guests updated before it keep that commit. Such a commit is therefore never the
+    // last.
     const flaw = this.#oneIn(4) ? (week < this.#weeks - 1 && this.#oneIn(2) ? 'boot' : 'build') : undefined;
     const commit = this.#push(week, week === this.#weeks - 1 ? undefined : flaw);
     const { timeline } = this.#world();
@@ -210,6 +220,7 @@ export class UnattendedParts implements Parts {
     timeline.after(WAIT_MS, () => this.#sunday(commit));
   }
 
+  /** Opens the window, waits for the commit's outcome and checks it. Then starts the next week, if any. */
   #sunday(commit: Commit): void {
     this.#jump(6, WINDOW.fromHour);
     const hasEnded = () => this.#follow?.outcomes.at(-1)?.commit === commit.id;
@@ -227,7 +238,7 @@ export class UnattendedParts implements Parts {
     });
   }
 
-  /** Faults may move the clocks. */
+  /** Sets the clocks to the window's start repeatedly, because faults may move them. */
   #keepWindowOpen(): void {
     this.#jump(0, WINDOW.fromHour);
     this.#world().timeline.after(COMMIT_MS / 4, () => this.#keepWindowOpen());

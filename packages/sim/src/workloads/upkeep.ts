@@ -1,4 +1,7 @@
-/** Users who keep sets of VMs, and meanwhile drain, rebalance and reboot the hosts. Some new systems run no guest. */
+/**
+ * Simulates users who keep sets of VMs, and meanwhile drain, rebalance and reboot the hosts. Some new host systems
+ * cannot run guests.
+ */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -25,7 +28,7 @@ export function maintainers(world: World, random: Random, trace: Trace, hasHooks
       const missing = SETS.filter((name) => state.table('vmset').get(name) === undefined);
       if (missing.length > 0) return missing.map((name) => newSet(name, random));
       const open = [...state.table('rollout').all()].find((rollout) => !isFinished(rollout));
-      return open === undefined ? begin(state, pick, random) : steer(state, open, random);
+      return open === undefined ? nextMaintenance(state, pick, random) : steer(state, open, random);
     },
     text: (command) => `asks for ${command.type}${command.type === 'rolloutSet' ? ` ${command.action}` : ''}`,
   });
@@ -36,8 +39,11 @@ function newSet(name: string, random: Random): Command {
   return { type: 'vmSetCreate', name, uid: name, template, ...limits, onFailure: 'pause' };
 }
 
-/** Work on the hosts while no rollout runs. */
-function begin(state: ClusterState, pick: Pick, random: Random): Command[] {
+/**
+ * Returns the next maintenance step while no rollout runs: a drain or its end, a rebalance, or a rollout of a new
+ * kernel.
+ */
+function nextMaintenance(state: ClusterState, pick: Pick, random: Random): Command[] {
   const hosts = [...state.hosts()];
   const drained = hosts.find(({ drain }) => drain !== undefined);
   if (drained !== undefined) {
@@ -70,6 +76,7 @@ function begin(state: ClusterState, pick: Pick, random: Random): Command[] {
   ];
 }
 
+/** Sometimes returns a command that resumes or aborts a paused rollout, or pauses a running rollout during a drain. */
 function steer(state: ClusterState, { name, state: now }: Rollout, random: Random): Command[] {
   if (now === 'paused' && random.below(3) === 0) {
     return [

@@ -11,20 +11,20 @@ const BEGINS_MS = 5_000;
 const LASTS_MS = 7_000;
 const BETWEEN_AGENTS_MS = 3_000;
 
-/** Without other faults, that must take no VM from its host. */
+/** Returns the parts that cut the agents off. Without other faults (`isCalm`), they check that no VM fails over. */
 export function uplinkParts(world: () => World, random: Random, isCalm: boolean): Parts {
   const counts = { frozenByUplink: 0 };
   const cut = new Set<number>();
-  const drawn = (ms: number): number => ms + random.below(ms);
-  const lose = (): void => {
+  const withJitter = (ms: number): number => ms + random.below(ms);
+  const cutOffAgents = (): void => {
     const { hosts, network, timeline, leader } = world();
-    let backMs = drawn(LASTS_MS);
+    let backMs = withJitter(LASTS_MS);
     // The first hosts have most VMs, so they return last.
     for (const { id } of hosts.toReversed()) {
       if (leader?.loop?.state.host(id)?.settings.role !== 'agent') continue;
       const repair = network.block((from, to) => from === id || to === id);
       cut.add(id);
-      backMs += drawn(BETWEEN_AGENTS_MS);
+      backMs += withJitter(BETWEEN_AGENTS_MS);
       timeline.after(backMs, () => {
         cut.delete(id);
         repair();
@@ -47,7 +47,7 @@ export function uplinkParts(world: () => World, random: Random, isCalm: boolean)
       },
     },
     around: (inner) => inner,
-    start: () => void world().timeline.after(drawn(BEGINS_MS), lose),
+    start: () => void world().timeline.after(withJitter(BEGINS_MS), cutOffAgents),
     finish: () => undefined,
     whyNotSettled: () => (cut.size > 0 ? `${cut.size} agents are still cut off` : undefined),
   };

@@ -25,7 +25,7 @@ export function volumeKeepers(world: World, random: Random, trace: Trace): Asker
       const command = choose(state, pick, random);
       return command === undefined ? [] : [command];
     },
-    text: (command) => `asks for ${text(command)}`,
+    text: (command) => `asks for ${describeCommand(command)}`,
   });
 }
 
@@ -42,7 +42,7 @@ function choose(state: ClusterState, pick: Pick, random: Random): Command | unde
     const moving = pick(volumes.filter((volume) => volume.moving !== undefined));
     return moving === undefined ? undefined : { type: 'volumeMoveCancel', uid: moving.uid };
   }
-  if (kind < 9) return use(pick(volumes), random);
+  if (kind < 9) return createVmWith(pick(volumes), random);
   if (kind < 11) {
     const vm = pick([...state.vms()].filter(({ name, deleting }) => name.startsWith(PREFIX) && !deleting));
     return vm === undefined ? undefined : { type: 'vmDelete', name: vm.name, keepVolumes: true };
@@ -51,8 +51,8 @@ function choose(state: ClusterState, pick: Pick, random: Random): Command | unde
   return volume === undefined ? undefined : { type: 'volumeDelete', uid: volume.uid };
 }
 
-/** A VM with an existing volume, or with a new one when there is none. */
-function use(volume: StoredVolume | undefined, random: Random): Command {
+/** Returns a command that creates a VM with the existing `volume`, or with a new volume if it is undefined. */
+function createVmWith(volume: StoredVolume | undefined, random: Random): Command {
   const { sizeMib = 64, fsType = 'ext4', pool = 'default' } = volume ?? {};
   const from = volume === undefined ? {} : { from: volume.uid };
   const spec = vmSpecSchema.parse({
@@ -65,7 +65,7 @@ function use(volume: StoredVolume | undefined, random: Random): Command {
   return { type: 'vmCreate', name, uid: `k${random.below(1_000_000_000)}`, spec, power: 'running' };
 }
 
-function text(command: Command): string {
+function describeCommand(command: Command): string {
   switch (command.type) {
     case 'volumeMove':
       return `volume ${command.uid} on ${command.host}`;

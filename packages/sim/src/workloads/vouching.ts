@@ -1,4 +1,4 @@
-/** A cluster that confines its agents, while VMs move and roll back. The last agent lies about its builds. */
+/** Simulates a cluster that confines its agents, while VMs move and roll back. The last agent lies about its builds. */
 
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
@@ -11,7 +11,10 @@ import type { World } from '../world/world.ts';
 import { Asker, type Pick } from './asker.ts';
 import type { Parts } from './parts.ts';
 
-/** A lie depends only on the assignment and the build, so that the host comes to rest. */
+/**
+ * Returns the lying agent's report of a VM, often with a forged runner or source. The lie depends only on the epoch and
+ * the build, so that the host can settle.
+ */
 function forged(vm: ObservedVm): ObservedVm {
   const { built, managed, currentRunner, bootedRunner } = vm;
   if (built === undefined || managed === undefined) return vm;
@@ -28,13 +31,17 @@ function forged(vm: ObservedVm): ObservedVm {
   return vm;
 }
 
-/** Where a real host would refuse a forged source, this one finds the true one. So every VM can still come to run. */
-function truthful(vm: DriverVm): DriverVm {
+/**
+ * Removes the forgeries from a VM before it is built. A real host would refuse a forged source, but using the true
+ * source lets every VM still run in the end.
+ */
+function withoutForgeries(vm: DriverVm): DriverVm {
   const text = JSON.stringify(vm, (key, value) => (key === 'agentId' ? undefined : value));
   return JSON.parse(text.replaceAll(FORGED, ''));
 }
 
-function checked(host: ObservedHost, ports: Ports, rules: VouchingRules): Ports {
+/** Wraps the ports so that `rules` checks every runner and source that the host uses or builds. */
+function checkedPorts(host: ObservedHost, ports: Ports, rules: VouchingRules): Ports {
   const { driver, standby } = ports;
   return {
     ...ports,
@@ -48,7 +55,7 @@ function checked(host: ObservedHost, ports: Ports, rules: VouchingRules): Ports 
       perform: (token, action) => {
         if (action.type !== 'build' || action.needs !== undefined) return driver.perform(token, action);
         rules.builds(host, action.vm);
-        driver.perform(token, { ...action, vm: truthful(action.vm) });
+        driver.perform(token, { ...action, vm: withoutForgeries(action.vm) });
       },
     },
     ...(standby && {
@@ -86,7 +93,7 @@ export function vouchingParts(world: () => World, random: Random): Parts {
     rules,
     around: (inner) => ({
       ...inner,
-      ports: (host, ports, deliver) => checked(host, inner.ports?.(host, ports, deliver) ?? ports, rules),
+      ports: (host, ports, deliver) => checkedPorts(host, inner.ports?.(host, ports, deliver) ?? ports, rules),
       input: (host, given) =>
         (inner.input?.(host, given) ?? [given]).map((input) =>
           input.type === 'observed' && host.id === rules.liarId && rules.isGuarded

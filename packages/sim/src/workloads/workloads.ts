@@ -14,7 +14,10 @@ import { SNAPSHOT_WORKLOADS } from './snapshot-workloads.ts';
 import { STORAGE_WORKLOADS } from './storage-workloads.ts';
 import { VM_WORKLOADS } from './vm-workloads.ts';
 
-/** A seed picks a workload by its position, so add new ones only at the end of {@link WORKLOADS}. */
+/**
+ * The workloads whose clusters need no relays. A seed picks a workload by its position, so add new workloads only at
+ * the end of {@link WORKLOADS}.
+ */
 const OF_SMALL_CLUSTERS: Readonly<Record<string, Workload>> = {
   mixed: REQUEST_WORKLOADS.mixed,
   writes: REQUEST_WORKLOADS.writes,
@@ -81,7 +84,7 @@ const OF_SMALL_CLUSTERS: Readonly<Record<string, Workload>> = {
   'stuck-sets': VM_WORKLOADS['stuck-sets'],
 };
 
-/** The workload `like` with four agents, which use relays. */
+/** Returns a variant of the workload named `like`, with four agents that use relays. */
 function relayed(name: string, like: string, more: Partial<Workload> = {}): Record<string, Workload> {
   const base = OF_SMALL_CLUSTERS[like];
   assert(base !== undefined, `there is a workload ${like}`);
@@ -89,7 +92,10 @@ function relayed(name: string, like: string, more: Partial<Workload> = {}): Reco
   return { [name]: { ...base, name, summary, agents: 4, directHosts: 3, ...more } };
 }
 
-/** The workload `like`, with hosts that do all they can only once per tick. */
+/**
+ * Returns a variant of the workload named `like`, whose hosts always work as under load: they do whatever can wait only
+ * once per tick.
+ */
 function loaded(like: string): Record<string, Workload> {
   const name = `loaded-${like}`;
   const base = OF_SMALL_CLUSTERS[like];
@@ -129,7 +135,7 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   ...relayed('relay-removals', 'removals', { agents: 2 }),
   ...relayed('relay-roles', 'agents'),
   ...relayed('relay-rollouts', 'rollouts'),
-  // Joins and leaves take this cluster across the limit, in both directions.
+  // Joins and leaves take this cluster across the size at which agents use relays, in both directions.
   ...relayed('relay-limit', 'membership', { agents: 2, directHosts: 5 }),
   divergence: DIVERGENCE,
   'relay-divergence': {

@@ -41,7 +41,10 @@ export type DiskLoad =
   | { readonly ok: true; readonly state: StoredState }
   | { readonly ok: false; readonly error: N3xError };
 
-/** Writes that a crash loses. `process`: only unfinished ones. `power`: all unsynced ones. */
+/**
+ * The kind of a crash, which decides the writes it can lose. `process`: only unfinished writes. `power`: all unsynced
+ * writes.
+ */
 export type CrashKind = 'process' | 'power';
 
 /** Maximum time in ms until a compaction of the database reads a corrupted value. */
@@ -116,7 +119,7 @@ export class SimulatedDisk {
     return {
       write: (write) => {
         assert(incarnation === this.#incarnation, 'a write by a process that has ended');
-        this.#queued.push(frozen(write));
+        this.#queued.push(copyWrite(write));
         if (this.#inFlight.length === 0) this.#startBatch();
       },
     };
@@ -176,7 +179,7 @@ export class SimulatedDisk {
     this.#clock.after(0, () => this.#completeBatch(incarnation));
   }
 
-  /** Lets all batches fail, even ones of later processes, until {@link mend}. */
+  /** Makes all batches fail, even those of later processes, until {@link mend}. */
   fail(fault: DiskFault): void {
     this.#fault = fault;
   }
@@ -231,7 +234,10 @@ export class SimulatedDisk {
     this.#rotFound = false;
     if (snapshot === undefined) return;
     const { index, term } = snapshot.meta;
-    applyWrite(this.#synced, frozen({ token: 0, sync: true, snapshot, hardState: { term, vote: 0, commit: index } }));
+    applyWrite(
+      this.#synced,
+      copyWrite({ token: 0, sync: true, snapshot, hardState: { term, vote: 0, commit: index } }),
+    );
   }
 
   /** Number of unfinished writes. */
@@ -311,7 +317,7 @@ function copyImage(image: Image): Image {
 }
 
 /** A copy of the write in its current state, since its parts may change after `write` has returned. */
-function frozen({ token, sync, snapshot, entries, hardState, applied, compact }: StorageWrite): Write {
+function copyWrite({ token, sync, snapshot, entries, hardState, applied, compact }: StorageWrite): Write {
   return {
     token,
     sync,
@@ -357,7 +363,10 @@ function applyWrite(image: Image, { snapshot, entries, hardState, applied, compa
   }
 }
 
-/** The value with number `choice`: first the hard state, then the entries, then the records by name. */
+/**
+ * Returns the corruption of the value with number `choice`. The hard state comes first, then the entries, then the
+ * records by name.
+ */
 function rotOf(image: Image, names: readonly string[], choice: number): Rot {
   const entry = image.entries[choice - 1];
   const name = names[choice - 1 - image.entries.length];

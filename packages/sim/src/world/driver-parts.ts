@@ -1,4 +1,7 @@
-/** What a simulated driver is made of, and what it tells. */
+/**
+ * The types and helpers of the simulated VM driver: its reliability profile, its callbacks, and its interfaces to the
+ * machine.
+ */
 
 import type { AttachedVolume } from '@n3x/core/model/volume/volume';
 import type { DriverAction, DriverOutcome, DriverVm, ObservedVm } from '@n3x/core/ports/driver';
@@ -28,7 +31,10 @@ export interface DriverProfile {
   readonly exitPermille: number;
   /** Starts whose guest later becomes unhealthy for a while. */
   readonly illPermille: number;
-  /** Starts whose guest later stands still in a living process. Half of them have crashed, and the others go on. */
+  /**
+   * Starts whose guest later stops executing while its process lives on. Half of these guests have crashed, and the
+   * others continue later.
+   */
   readonly standstillPermille?: number;
   /** Whether the kernel resets a host whose guest executes past its lease. */
   readonly hasKernelWatchdog?: boolean;
@@ -36,7 +42,7 @@ export interface DriverProfile {
   readonly paces?: ReadonlyMap<string, Partial<Pick<DriverProfile, 'buildMs' | 'bootMs'>>>;
 }
 
-/** The least and the most time in ms that an action takes. */
+/** Returns the minimum and maximum time in ms that an action takes. */
 export function durationOf(profile: DriverProfile, action: DriverAction): readonly [number, number] {
   switch (action.type) {
     case 'build':
@@ -66,7 +72,7 @@ export interface DriverListener {
   done(token: number, outcome: DriverOutcome): void;
 }
 
-/** The mirrors of a machine, for its other parts and for faults. */
+/** The mirror devices of a machine, as its other parts and the faults use them. */
 export interface MirrorDevices {
   readonly data: MirrorData;
   isOpen(name: string, epoch: number): boolean;
@@ -74,7 +80,7 @@ export interface MirrorDevices {
   isWaiting(uid: string): boolean;
   hasImages(): boolean;
   powerOff(isDiskLost: boolean): void;
-  /** Cuts the machine off the storage network. Returns a function that ends that. */
+  /** Cuts the machine off the storage network. Returns a function that reconnects it. */
   cut(): () => void;
 }
 
@@ -99,7 +105,7 @@ export interface DriverMachine {
   readonly disks: DriverDisks;
 }
 
-/** A machine that nobody watches. */
+/** A machine without observers, whose callbacks do nothing. */
 export const BARE_MACHINE: DriverMachine = {
   onProcess: () => undefined,
   onCourse: () => undefined,
@@ -115,7 +121,7 @@ export const BARE_MACHINE: DriverMachine = {
  */
 export const BAD_MODULE = 'bad';
 
-/** The text of that module; empty for a good source. */
+/** Returns the text of the module {@link BAD_MODULE} in a spec, or an empty string for a good source. */
 export function badnessOf({ source }: DriverVm['spec']): string {
   const module = source.kind === 'inline' ? source.modules[0] : undefined;
   return module?.kind === 'text' && module.name === BAD_MODULE ? module.text : '';
@@ -123,10 +129,10 @@ export function badnessOf({ source }: DriverVm['spec']): string {
 
 /** What live migrations can do to the processes of a machine. */
 export interface Processes {
-  /** Lets the guest of a receiver execute. */
+  /** Lets the guest execute on the receiving side of a migration. */
   wake(vm: MicroVm, start: Extract<DriverAction, { type: 'start' }>): void;
   pause(vm: MicroVm, isPaused: boolean): void;
-  /** The process dies. */
+  /** Kills the process. */
   kill(vm: MicroVm): void;
   /** Reports all VMs to the daemon. */
   tell(): void;

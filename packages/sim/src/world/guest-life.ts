@@ -1,4 +1,4 @@
-/** What a simulated build makes of a VM, and what later befalls its guest. */
+/** Simulates the result of building a VM, and the random failures of its guest afterwards. */
 
 import type { Random } from '@n3x/core/base/random';
 import type { DriverOutcome, DriverVm, LastExit } from '@n3x/core/ports/driver';
@@ -16,7 +16,7 @@ export const BAD_SOURCE: DriverOutcome = {
   retriable: false,
 };
 
-/** What a build changes. Undefined when its source is bad. */
+/** Returns the fields of the microVM that a build changes, or undefined if its source is bad. */
 export function builtFor(vm: DriverVm): Partial<MicroVm> | undefined {
   const { uid, epoch, generation, spec, rebuilds, restore } = vm;
   const bad = badnessOf(spec);
@@ -35,18 +35,23 @@ export function builtFor(vm: DriverVm): Partial<MicroVm> | undefined {
   };
 }
 
-interface Fate extends Readonly<Record<'random' | 'care' | 'kills', Random>> {
+/**
+ * The generators and callbacks for planning a guest's failures. `random`, `care` and `kills` are independent random
+ * streams.
+ */
+interface MishapContext extends Readonly<Record<'random' | 'care' | 'kills', Random>> {
   readonly profile: DriverProfile;
   bootMs(): number;
   later(delayMs: number, happen: () => void): void;
   exit(exit: LastExit): void;
 }
 
-/** States of QEMU. No version has the last crash. */
+/** QEMU's run states of a crashed guest. The last is invented: no version of QEMU has it. */
 const CRASHES = ['internal-error', 'watchdog', 'guest-panicked', 'melted'];
 const PAUSES = ['io-error', 'paused'];
 
-function planStandstill(vm: MicroVm, { profile, kills, bootMs, later }: Fate): void {
+/** Sometimes schedules a standstill: the guest crashes or pauses while its process lives on. */
+function planStandstill(vm: MicroVm, { profile, kills, bootMs, later }: MishapContext): void {
   if (profile.standstillPermille === undefined || kills.below(1_000) >= profile.standstillPermille) return;
   const isCrash = kills.below(2) === 0;
   const states = isCrash ? CRASHES : PAUSES;
@@ -60,8 +65,11 @@ function planStandstill(vm: MicroVm, { profile, kills, bootMs, later }: Fate): v
   });
 }
 
-/** Draws whether a guest that has just started will stand still, be ill for a while, or end on its own. */
-export function planMishaps(vm: MicroVm, fate: Fate): void {
+/**
+ * Decides at random whether a guest that has just started will later stop executing, be unhealthy for a while, or exit
+ * by itself, and schedules that.
+ */
+export function planMishaps(vm: MicroVm, fate: MishapContext): void {
   const { profile, random, care, kills, bootMs, later, exit } = fate;
   planStandstill(vm, fate);
   if (care.below(1_000) < profile.illPermille) {

@@ -1,4 +1,7 @@
-/** The images and shares that simulated flakes and modules declare. A source lists them by name, and so does its runner's path. */
+/**
+ * Defines the places that simulated flakes and modules declare. A place is a disk image or a share of a guest. A source
+ * lists its places by name, and so does its runner's path.
+ */
 import type { DataPlace } from '@n3x/core/model/volume/data-place';
 
 /** A folder that all hosts have. */
@@ -36,7 +39,10 @@ export function mountPointOf(path: string): string | undefined {
   return places.find((place) => place.path === path)?.mountPoint;
 }
 
-/** The paths among them at which a guest expects its last writes, and which are on the disk of one host. */
+/**
+ * Returns the paths of the places in `text` that hold persistent data on the disk of one host. A guest expects to find
+ * its last writes there.
+ */
 export function dataPathsIn(text: string): string[] {
   const others: readonly DataPlace[] = [PLACES.nas, PLACES.overlay, PLACES.store];
   return declaredIn(text).flatMap((place) => (others.includes(place) ? [] : place.path));

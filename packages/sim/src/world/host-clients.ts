@@ -83,7 +83,7 @@ export class HostClients implements ClientPort {
     };
   }
 
-  /** The daemon has ended, so no pending request gets an answer. */
+  /** Ends all pending requests without an answer, because the daemon has ended. */
   lose(): void {
     const lost = [...[...this.#commands.values()].map((waiting) => waiting.done), ...this.#reads.values()];
     this.#commands.clear();
@@ -126,6 +126,6 @@ export class HostClients implements ClientPort {
   }
 
   reset(): void {
-    // The same applies here.
+    // The clients of the simulator watch nothing.
   }
 }

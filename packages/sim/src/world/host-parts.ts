@@ -1,4 +1,4 @@
-/** The parts of a simulated host. */
+/** The dependencies and options that a simulated host is built from. */
 
 import type { N3xError } from '@n3x/core/base/errors';
 import type { Random } from '@n3x/core/base/random';
@@ -26,8 +26,9 @@ import type { Timeline } from './timeline.ts';
 export type HostLoopOptions = Pick<LoopOptions, 'compactAfterEntries' | 'keepEntries' | 'lagEntries'> &
   Partial<Pick<LoopOptions, 'electionTicks' | 'heartbeatTicks' | 'reads' | 'loadPerTick'>>;
 
+/** What one run of a daemon provides to its ports. */
 export interface DaemonRun {
-  /** Its number on this machine. */
+  /** The number of this run on the machine. */
   readonly boot: number;
   readonly deliver: (input: LoopInput) => void;
   readonly fatal: (event: string) => void;
@@ -40,7 +41,7 @@ export interface HostParts<Host> {
   readonly name: string;
   /** Id of the cluster that it will join. */
   readonly clusterId: string;
-  /** The previous machine with the disks of this one, possibly the same machine. */
+  /** The previous host that had this host's disks, possibly on the same machine. */
   readonly former?: Host;
   readonly timeline: Timeline;
   readonly network: SimNetwork;
@@ -61,7 +62,10 @@ export interface HostParts<Host> {
   readonly sources: SimulatedSources | undefined;
   /** What its pools can do. Without it, the host knows no snapshots. */
   readonly snapshots: PoolAbilities['snapshots'] | undefined;
-  /** Whether the replicas and backups of its running VMs are views. */
+  /**
+   * Whether the replicas and backups of its running VMs use views, which expose a volume's state at one moment without
+   * copying it.
+   */
   readonly hasViews: boolean;
   /** Whether its wall clock begins less than a second from the other wall clocks. */
   readonly clocksAgree: boolean;

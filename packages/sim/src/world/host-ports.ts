@@ -7,7 +7,7 @@ import type { ObservedHost, WorldObserver } from './observer.ts';
 import type { SimulatedHost } from './simulated-host.ts';
 import { bridgesOf } from './simulated-lan.ts';
 
-/** The same ports. `observer` sees each write, action and message first. */
+/** Wraps the ports so that `observer` sees each write, action and message first. */
 function observedPorts(ports: Ports, host: ObservedHost, observer: WorldObserver): Ports {
   return {
     ...ports,

@@ -7,7 +7,7 @@ const STALL_BACKLOG = 20_000;
 /** The inputs of one daemon. */
 export class Inbox {
   readonly #take: (input: LoopInput) => void;
-  readonly #instead: (input: LoopInput) => readonly LoopInput[] | undefined;
+  readonly #replace: (input: LoopInput) => readonly LoopInput[] | undefined;
   #isStalled = false;
   #backlog: LoopInput[] = [];
   /** Inputs that arrived while the loop was working. It takes them next. */
@@ -17,7 +17,7 @@ export class Inbox {
   /** `take` receives one input at a time. `instead` may replace an input. If it returns undefined, the input stays. */
   constructor(take: (input: LoopInput) => void, instead: (input: LoopInput) => readonly LoopInput[] | undefined) {
     this.#take = take;
-    this.#instead = instead;
+    this.#replace = instead;
   }
 
   get isStalled(): boolean {
@@ -49,7 +49,7 @@ export class Inbox {
       if (this.#backlog.length < STALL_BACKLOG) this.#backlog.push(input);
       return;
     }
-    const inputs = this.#instead(input);
+    const inputs = this.#replace(input);
     if (inputs !== undefined) this.#next.push(...inputs);
     else if (this.#isBusy) this.#next.push(input);
     if (this.#isBusy) return;

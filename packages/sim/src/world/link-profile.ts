@@ -1,4 +1,4 @@
-/** Draws the effects of a link profile on one message. */
+/** Draws the random effects of a link profile on one message, and derives slower profiles. */
 
 import type { Random } from '@n3x/core/base/random';
 import type { LatencyProfile, LinkFigures, LinkProfile } from '@n3x/core/model/host/link-profile';
@@ -52,7 +52,10 @@ export function slowed(profile: LinkProfile, by: number): LinkProfile {
   return { ...profile, latency, bytesPerSecond: profile.bytesPerSecond / by };
 }
 
-/** A link whose messages also pass `next`, if there is one. Delays and chances add up, and the lower bandwidth counts. */
+/**
+ * Returns the profile of a link whose messages also pass `next`, if given. Delays and chances add up, and the lower
+ * bandwidth applies.
+ */
 export function chained(first: LinkProfile, next: LinkFigures | undefined): LinkProfile {
   if (next === undefined) return first;
   const either = (one: number, other: number) => Math.round(one + other - (one * other) / 1_000);

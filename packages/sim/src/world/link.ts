@@ -9,9 +9,9 @@ import type { LinkProfile } from './link-profile.ts';
 export interface NetworkHandlers {
   onMessage(from: NodeId, message: PeerMessage): void;
   onPeer(id: NodeId, connected: boolean): void;
-  /** A peer says that this host is not a member. */
+  /** Called when a peer reports that this host is not a member. */
   onRefused?(id: NodeId): void;
-  /** Whether this host says so to a host that is none of its peers. */
+  /** Whether this host tells host `id`, which is not among its peers, that `id` is not a member. */
   refuses?(id: NodeId): boolean;
 }
 
@@ -48,7 +48,7 @@ export interface Link {
   connected: boolean;
   /** Why the session will end, although nobody has noticed yet: the link is cut, or the other host has ended. */
   doomed: 'cut' | 'gone' | undefined;
-  /** Increases with each change, which cancels earlier plans. */
+  /** Increases with each change of the link, which cancels events that were scheduled earlier. */
   generation: number;
   /** Number of the session, and the end of the last one. */
   session: number;

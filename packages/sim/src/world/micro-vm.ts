@@ -1,4 +1,4 @@
-/** A microVM on the disk of a simulated host, and its observed form. */
+/** Defines a microVM on the disk of a simulated host, and converts it to the form that the driver reports. */
 
 import type { BootState } from '@n3x/core/model/move/live';
 import type { AttachedVolume } from '@n3x/core/model/volume/volume';
@@ -7,12 +7,12 @@ import type { Transfer } from '@n3x/core/ports/live';
 import type { ObservedSwitch } from '@n3x/core/ports/switch';
 import type { Tenant } from './tenant.ts';
 
-/** A microVM. */
+/** The simulated state of one microVM and its process. */
 export interface MicroVm {
   readonly name: string;
   /** The member that created or adopted it. */
   mark: Tenant['mark'];
-  /** Whether n3x has marked it. */
+  /** Whether n3x has marked it as a VM that n3x manages. */
   managed: boolean;
   uid: string;
   epoch: number;
@@ -25,7 +25,10 @@ export interface MicroVm {
   again: readonly number[];
   evaluated: ObservedVm['evaluated'];
   unhealthy: boolean;
-  /** Since when its guest is or was ill, on the host's clock; undefined for a process whose guest was well so far. */
+  /**
+   * When its guest last became unhealthy, on the host's clock. Undefined if the guest of this process was always
+   * healthy.
+   */
   unhealthySinceMs: number | undefined;
   bootedRunner: string;
   oldRunner?: string | undefined;
@@ -35,18 +38,18 @@ export interface MicroVm {
   cdroms?: Cdroms | undefined;
   /** The volumes of its process, or of its last one. */
   volumes?: readonly AttachedVolume[];
-  /** The keys that open its guest, and what the driver knows about them. */
+  /** The ssh keys that the guest accepts. The next field is what the driver knows about them. */
   authorizedKeys?: readonly string[];
   keys?: ObservedKeys | undefined;
   process: { readonly pid: number; readonly startedAtMs: number } | undefined;
   ready: boolean;
   /** Whether the fencing watchdog has its process on its list. */
   fenced: boolean;
-  /** The step of a change of that list which the last poll has carried out. */
+  /** The step of a change to the watchdog's list that the last poll has carried out. */
   fenceIndex?: number | undefined;
   /** Whether the fencing watchdog freezes that process, and does not kill it. */
   freezes: boolean;
-  /** Time in ms that it runs on after the watchdog has fired. */
+  /** Time in ms for which the VM keeps running after the watchdog has fired. */
   graceMs: number;
   frozen: boolean;
   /** When that process was last thawed, on the host's clock. */
@@ -56,7 +59,7 @@ export interface MicroVm {
   leaseLost: boolean;
   /** Whether QEMU has paused the guest. */
   paused?: boolean;
-  /** Set while the guest of the process `pid` stands still, and n3x is not the cause. */
+  /** Set while the guest of the process `pid` does not execute, and n3x is not the cause. */
   standstill?:
     | { readonly pid: number; readonly runState: string; readonly isCrash: boolean; readonly sinceMs: number }
     | undefined;
@@ -66,15 +69,15 @@ export interface MicroVm {
   transfer?: Transfer | undefined;
 }
 
-/** The memory of a guest that has begun a switch. Systems go by the names of their runners. */
+/** The in-memory state of a guest that has begun a switch. Systems are identified by the names of their runners. */
 export interface GuestSystem {
   runner: string;
-  /** Where its timer takes it. */
+  /** The system to which the guest's timer reverts. */
   good: string;
   trial?: { phase: 'activating' | 'trial' | 'kept' | 'reverted' };
 }
 
-/** The system of a guest with a process. */
+/** Returns the system state of a running guest, and creates it on first use. */
 export function guestSystemOf(vm: MicroVm): GuestSystem {
   vm.guestSystem ??= { runner: vm.bootedRunner, good: vm.bootedRunner };
   return vm.guestSystem;
@@ -83,7 +86,10 @@ export function guestSystemOf(vm: MicroVm): GuestSystem {
 /** The kinds of source, at the end of a runner's name, whose guests report their units. With `unit`, a service fails. */
 const REPORTS_UNITS = /\/(?:well|unit|hang|kernel)$/;
 
-/** The failed units of a guest with a system. A guest whose name ends with 1 or 3 has one under every system. */
+/**
+ * Returns the failed units of guest `name` under the system `runner`. A guest whose name ends with 1 or 3 has a failed
+ * unit under every system.
+ */
 export function failedUnitsIn(name: string, runner: string): string[] {
   return [...(runner.endsWith('/unit') ? ['app.service'] : []), ...(/[13]$/.test(name) ? ['old.service'] : [])];
 }
@@ -118,7 +124,7 @@ export function unstarted(name: string, uid: string, { mark }: Tenant): MicroVm 
   };
 }
 
-/** Why the guest of its present process stands still. */
+/** Returns why the guest has stopped executing, if that applies to the VM's current process. */
 export function standstillIn(vm: MicroVm | undefined): MicroVm['standstill'] {
   return vm?.standstill?.pid === vm?.process?.pid ? vm?.standstill : undefined;
 }

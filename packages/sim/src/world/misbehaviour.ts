@@ -13,7 +13,7 @@ import type { Misbehaviour } from '../faults/fault-kinds.ts';
 import type { ObservedHost, WorldObserver } from './observer.ts';
 import type { World } from './world.ts';
 
-/** How many of a hundred messages from a misbehaving host come with a bad one. */
+/** The percentage of a misbehaving host's messages that are accompanied by a bad message. */
 const PERCENT = 20;
 /** Number of messages kept per host for later repetition, even after its restart. */
 const KEPT = 128;
@@ -95,7 +95,7 @@ export class Misbehaviours implements WorldObserver {
         return;
       }
       case 'malform': {
-        const bytes = spoilt(encodePeerMessage(message), random);
+        const bytes = corrupted(encodePeerMessage(message), random);
         if (isRefused(bytes, from, to)) inject(to, bytes);
         return;
       }
@@ -114,7 +114,7 @@ export class Misbehaviours implements WorldObserver {
 }
 
 /** Damages the bytes of a message: flips bits, shortens or extends them, or replaces them. */
-function spoilt(bytes: Uint8Array, random: Random): Uint8Array {
+function corrupted(bytes: Uint8Array, random: Random): Uint8Array {
   const kind = random.below(4);
   if (kind === 0) return bytes.slice(0, random.below(bytes.length));
   if (kind === 1) return Uint8Array.of(...bytes, ...noise(1 + random.below(16), random));
@@ -131,7 +131,10 @@ function noise(length: number, random: Random): Uint8Array {
   return Uint8Array.from({ length }, () => random.below(256));
 }
 
-/** Whether these bytes are not a valid message from `from` to `to`. A valid one would be a lie, or the truth. */
+/**
+ * Whether the receiver would refuse these bytes as an invalid message from `from` to `to`. Only such bytes are
+ * injected, because corrupted bytes that still decode could be a lie.
+ */
 function isRefused(bytes: Uint8Array, from: NodeId, to: NodeId): boolean {
   try {
     checkAddressing(decodePeerMessage(bytes), from, to);
@@ -143,8 +146,8 @@ function isRefused(bytes: Uint8Array, from: NodeId, to: NodeId): boolean {
 }
 
 /**
- * The message with a term that its sender does not have. Only for messages that promise nothing in that term. In
- * another term, answers would be false votes or acknowledgements, and entries a false log.
+ * Returns the message with a term that its sender does not have, or undefined unless the message promises nothing in
+ * that term. With a wrong term, answers would be false votes or acknowledgements, and entries would be a false log.
  */
 function withWrongTerm(peer: PeerMessage, random: Random): PeerMessage | undefined {
   if (peer.type === 'members') return { ...peer, index: Math.min(Number.MAX_SAFE_INTEGER, peer.index + leap(random)) };

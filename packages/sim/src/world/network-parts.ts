@@ -35,7 +35,10 @@ export interface NetworkEvent {
   readonly message?: PeerMessage;
 }
 
-/** How a host ends: its process, which its kernel reports to the peers, or its power, which the peers must find out. */
+/**
+ * How a host ends. If its process ends, its kernel tells the peers. If its power fails, the peers must find that out
+ * themselves.
+ */
 export type DetachKind = 'process' | 'power';
 
 /** Totals since the creation of the network. */

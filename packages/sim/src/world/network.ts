@@ -80,7 +80,7 @@ export class SimNetwork {
     assert(!this.#hosts.has(id), `host ${id} is attached already`);
     const host: Incarnation = { id, handlers, isAttached: true, peers: new Set(), dialling: undefined };
     this.#hosts.set(id, host);
-    // A returning host answers for sessions of its former run, which it does not know.
+    // A returning host does not know the sessions of its former run, so its peers soon see those sessions break.
     for (const link of this.#links.values()) {
       if (link.to === id && link.connected) this.#breakLater(link, this.#latency(link), 'gone');
     }
@@ -125,7 +125,9 @@ export class SimNetwork {
     this.#link(from, to).profile = profile;
   }
 
-  /** Puts a host behind a further link, as `n3xctl host shape` does. Undefined ends that. */
+  /**
+   * Adds the effects of a further link to all traffic of a host, as `n3xctl host shape` does. Undefined removes them.
+   */
   shape(id: NodeId, links: LinkFigures | undefined): void {
     this.#shapes.set(id, links);
   }
@@ -146,13 +148,13 @@ export class SimNetwork {
     return () => this.#narrow.delete(id);
   }
 
-  /** Adds an obstacle. Returns a function that removes it. */
+  /** Adds an obstacle, a predicate that blocks messages between hosts. Returns a function that removes it. */
   block(obstacle: Obstacle): () => void {
     this.#reachability.add(obstacle);
-    this.#changed();
+    this.#reachabilityChanged();
     return () => {
       this.#reachability.remove(obstacle);
-      this.#changed();
+      this.#reachabilityChanged();
     };
   }
 
@@ -171,31 +173,31 @@ export class SimNetwork {
   /** Hosts in different groups cannot communicate. A host in no group reaches all. Replaces the last partition. */
   partition(groups: readonly (readonly NodeId[])[]): void {
     this.#reachability.partition(groups);
-    this.#changed();
+    this.#reachabilityChanged();
   }
 
   /** Cuts one direction. Call it for both directions to cut a whole link. */
   cut(from: NodeId, to: NodeId): void {
     this.#reachability.cut(from, to);
-    this.#changed();
+    this.#reachabilityChanged();
   }
 
   /** Reverts a {@link cut}. */
   mend(from: NodeId, to: NodeId): void {
     this.#reachability.mend(from, to);
-    this.#changed();
+    this.#reachabilityChanged();
   }
 
   /** Takes a host off the network, or connects it again. {@link heal} does not change that. */
   plug(id: NodeId, works: boolean): void {
     this.#reachability.plug(id, works);
-    this.#changed();
+    this.#reachabilityChanged();
   }
 
   /** Ends the partition and all cuts. */
   heal(): void {
     this.#reachability.heal();
-    this.#changed();
+    this.#reachabilityChanged();
   }
 
   /** Whether `from` has a session to `to`. */
@@ -268,13 +270,14 @@ export class SimNetwork {
       return;
     }
     const flight: Flight = { receiver, message, bytes, leavesMs: link.busyUntilMs, session: link.session };
-    this.#fly(link, profile, flight);
+    this.#scheduleArrival(link, profile, flight);
     if (!drawChance(profile.duplicatePermille, link.random)) return;
     this.#count('doubled', link, message);
-    this.#fly(link, profile, flight);
+    this.#scheduleArrival(link, profile, flight);
   }
 
-  #fly(link: Link, profile: LinkProfile, flight: Flight): void {
+  /** Schedules the arrival of a message, which may be out of order. */
+  #scheduleArrival(link: Link, profile: LinkProfile, flight: Flight): void {
     let arrivalMs = flight.leavesMs + drawLatency(profile, link.random);
     link.underWay++;
     if (drawChance(profile.reorderPermille, link.random)) {
@@ -421,7 +424,7 @@ export class SimNetwork {
    * Handles a change of the cuts: sessions over a closed path will be given up, and sessions over a reopened path
    * continue.
    */
-  #changed(): void {
+  #reachabilityChanged(): void {
     for (const link of this.#links.values()) {
       if (!link.connected) continue;
       const open = this.#reachability.open(link.from, link.to);

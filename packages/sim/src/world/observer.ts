@@ -11,8 +11,14 @@ import type { LogIndex, NodeId, Term } from '@n3x/core/raft/types';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
 
 /**
- * Events of a volume's data: a starting VM finds it, a running VM changes it, it is copied or removed, or its copy is
- * discarded. `restored`: it is made from a snapshot. `filled`: from a backup or a file. `based`: a copy needs only the difference from a snapshot.
+ * The events of a volume's data:
+ * - `found`: a starting VM finds it.
+ * - `written`: a running VM changes it.
+ * - `copied`, `removed`: it is copied or removed.
+ * - `discarded`: its copy is discarded.
+ * - `restored`: it is made from a snapshot.
+ * - `filled`: it is made from a backup or a file.
+ * - `based`: a copy needs only the difference from a snapshot.
  */
 export type VolumeEvent = 'found' | 'written' | 'copied' | 'removed' | 'discarded' | 'restored' | 'filled' | 'based';
 
@@ -20,10 +26,13 @@ export type VolumeEvent = 'found' | 'written' | 'copied' | 'removed' | 'discarde
 export type SnapshotEvent =
   /** An action begins, a fetch needs only a difference, or a whole snapshot is deleted. */
   | { readonly type: 'began' | 'incremental' | 'dropped'; readonly id: string }
-  /** It is whole. `contents` has its volumes by uid. */
+  /** The snapshot is complete. `contents` has its volumes by uid. */
   | { readonly type: 'taken' | 'fetched'; readonly id: string; readonly contents: ReadonlyMap<string, number> };
 
-/** An image or a share of a guest's own configuration, as one of its processes has it. */
+/**
+ * The content of a place, as one process of a guest has it. A place is a disk image or a share that the guest's own
+ * configuration declares.
+ */
 export interface PlaceContent {
   readonly path: string;
   readonly content: number;
@@ -68,7 +77,7 @@ export interface ObservedHost {
   };
 }
 
-/** Why the process of a VM begins or ends. */
+/** The start or the end of a VM's process, with its cause. */
 export type VmCourse =
   | {
       readonly type: 'started';
@@ -148,32 +157,35 @@ export class Violation extends Error {
 }
 
 /** The observers in `list` that implement `method`. Most implement few, and some events happen at every step. */
-function implementing<K extends keyof WorldObserver>(list: readonly WorldObserver[], method: K): readonly Telling<K>[] {
-  return list.filter((observer): observer is Telling<K> => observer[method] !== undefined);
+function implementing<K extends keyof WorldObserver>(
+  list: readonly WorldObserver[],
+  method: K,
+): readonly ObserverWith<K>[] {
+  return list.filter((observer): observer is ObserverWith<K> => observer[method] !== undefined);
 }
 
-type Telling<K extends keyof WorldObserver> = WorldObserver & Required<Pick<WorldObserver, K>>;
+type ObserverWith<K extends keyof WorldObserver> = WorldObserver & Required<Pick<WorldObserver, K>>;
 
 /** Several observers as one, called in order. */
 export class Observers implements Required<WorldObserver> {
-  readonly #started: readonly Telling<'started'>[];
-  readonly #stopped: readonly Telling<'stopped'>[];
-  readonly #goesDown: readonly Telling<'goesDown'>[];
-  readonly #discarded: readonly Telling<'discarded'>[];
-  readonly #writing: readonly Telling<'writing'>[];
-  readonly #sending: readonly Telling<'sending'>[];
-  readonly #settled: readonly Telling<'settled'>[];
-  readonly #vm: readonly Telling<'vm'>[];
-  readonly #frozen: readonly Telling<'frozen'>[];
-  readonly #acting: readonly Telling<'acting'>[];
-  readonly #course: readonly Telling<'course'>[];
-  readonly #volume: readonly Telling<'volume'>[];
-  readonly #place: readonly Telling<'place'>[];
-  readonly #snapshot: readonly Telling<'snapshot'>[];
-  readonly #touched: readonly Telling<'touched'>[];
-  readonly #system: readonly Telling<'system'>[];
-  readonly #address: readonly Telling<'address'>[];
-  readonly #answered: readonly Telling<'answered'>[];
+  readonly #started: readonly ObserverWith<'started'>[];
+  readonly #stopped: readonly ObserverWith<'stopped'>[];
+  readonly #goesDown: readonly ObserverWith<'goesDown'>[];
+  readonly #discarded: readonly ObserverWith<'discarded'>[];
+  readonly #writing: readonly ObserverWith<'writing'>[];
+  readonly #sending: readonly ObserverWith<'sending'>[];
+  readonly #settled: readonly ObserverWith<'settled'>[];
+  readonly #vm: readonly ObserverWith<'vm'>[];
+  readonly #frozen: readonly ObserverWith<'frozen'>[];
+  readonly #acting: readonly ObserverWith<'acting'>[];
+  readonly #course: readonly ObserverWith<'course'>[];
+  readonly #volume: readonly ObserverWith<'volume'>[];
+  readonly #place: readonly ObserverWith<'place'>[];
+  readonly #snapshot: readonly ObserverWith<'snapshot'>[];
+  readonly #touched: readonly ObserverWith<'touched'>[];
+  readonly #system: readonly ObserverWith<'system'>[];
+  readonly #address: readonly ObserverWith<'address'>[];
+  readonly #answered: readonly ObserverWith<'answered'>[];
 
   constructor(list: readonly WorldObserver[]) {
     this.#started = implementing(list, 'started');

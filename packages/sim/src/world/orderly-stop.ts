@@ -2,7 +2,7 @@
  * Stops a daemon in an orderly way, as for an upgrade or a shutdown of its host. The daemon first requests a longer lease, waiting for a limited
  * time, and hands over leadership. Then this checks that the machine keeps the promised lease.
  */
-import { staysFor } from '@n3x/core/lease/restart-lease';
+import { shouldKeepWaiting } from '@n3x/core/lease/restart-lease';
 import type { HostLoop } from '@n3x/core/loop/host-loop';
 import type { LoopInput } from '@n3x/core/loop/input';
 import type { NodeId } from '@n3x/core/raft/types';
@@ -19,7 +19,7 @@ export const RESTART_UNDISTURBED = rule('S3 restart-undisturbed', {
   shows: ['entries', 'applies'],
 });
 
-/** Longest time in ms that a guest needs when its host shuts down. That is longer than a lease. */
+/** Maximum time in ms that a guest needs to shut down when its host does. It is longer than a lease. */
 export const GUEST_SHUTDOWN_MS = 15_000;
 /** Time in ms between two checks. */
 const POLL_MS = 20;
@@ -99,7 +99,10 @@ export class OrderlyStop {
     });
   }
 
-  /** The daemon that runs, unless it is stopping already. */
+  /**
+   * Marks the running daemon as stopping and returns its loop. Returns undefined if no daemon runs, or if it is already
+   * stopping.
+   */
   #claim(): HostLoop | undefined {
     const { loop, isUp } = this.#host;
     if (loop === undefined || loop === this.#stopping || !isUp) return undefined;
@@ -113,7 +116,7 @@ export class OrderlyStop {
     const beganMs = host.clock.nowMs;
     const inspect = (): void => {
       if (host.loop !== loop) lost();
-      else if (staysFor(loop.restartLease, host.clock.nowMs - beganMs)) this.#after(POLL_MS, inspect);
+      else if (shouldKeepWaiting(loop.restartLease, host.clock.nowMs - beganMs)) this.#after(POLL_MS, inspect);
       else {
         host.input({ type: 'handOver' });
         this.#after(POLL_MS, () => (host.loop === loop ? left() : lost()));
@@ -122,12 +125,12 @@ export class OrderlyStop {
     inspect();
   }
 
-  /** A daemon starts or the machine loses power, so the earlier promise no longer applies. */
+  /** Drops the promised lease. Call it when a daemon starts or the machine loses power. */
   forget(): void {
     this.#promisedMs = null;
   }
 
-  /** The fencing watchdog fires. */
+  /** Call this when the fencing watchdog fires. Reports a violation if it fires before the promised lease ends. */
   fenced(): void {
     const { name, clock, isUp } = this.#host;
     // Allow for the delay between request and arming, and for a clock rate that changes between two checks.

@@ -1,6 +1,7 @@
 /**
- * The disk of a host's pools, with its volumes, copies and snapshots. An image has a counter in place of data. Things
- * that other members left stay next to this host's own, possibly under the same ids.
+ * Simulates the disk of a host's pools, with its volumes, copies and snapshots. An image has a counter in place of
+ * data. Each item carries a mark, which identifies the cluster member that made it. Items that other members left stay
+ * next to this host's own, possibly under the same ids.
  */
 import type { Moment } from '@n3x/core/model/snapshot/snapshot';
 import type { PartRef } from '@n3x/core/ports/snapshots';
@@ -32,7 +33,7 @@ export interface Copy extends Image {
   attempt: string;
 }
 
-/** One volume in a snapshot. */
+/** The state of one volume in a snapshot. */
 export type Frozen = Readonly<Pick<Image, 'content' | 'sizeMib'>>;
 
 /** A snapshot, or what an interrupted action has left of one. */
@@ -45,7 +46,10 @@ export interface StoredSnapshot {
   pieces: number;
   isWhole: boolean;
   moment?: Moment;
-  /** Set for a view, which is never whole on the disk. It ends with the process of its guest, and so does its record of changes. */
+  /**
+   * Set for a view: a snapshot that the running guest's process serves, and that is never complete on the disk. The
+   * view ends with that process, and so does its record of changes.
+   */
   view?: { isReleased: boolean; isAlive(): boolean };
 }
 
@@ -57,17 +61,22 @@ export function isOpenView({ view }: Pick<StoredSnapshot, 'view'>): boolean {
 /** The content of an image that mixes several states. It never existed. */
 export const TORN = -1_000_000;
 
-/** A host recognises its pools, and creates nothing in a directory where a disk should be mounted. */
+/**
+ * The outcome of an action in a pool whose disk is not mounted. A host recognises its pools, and creates nothing in the
+ * empty directory.
+ */
 export const NOT_MOUNTED: VolumeOutcome = refusal('PoolMissing', 'the disk of the simulated pool is not mounted');
 /** The outcome of every action in a pool whose disk gives errors. */
 export const BROKEN: VolumeOutcome = refusal('HostError', 'the disk of the simulated pool gives errors');
-/** The outcome of an action that finds no room. */
+/** The outcome of an action on a full disk. */
 export const NO_ROOM: VolumeOutcome = refusal('DiskFull', 'the simulated disk is full');
 
 /** The content of a directory for volumes. */
 export class Directory {
   readonly images = new Map<string, Image>();
-  /** Second images of volumes, in another pool. `images` has the one that was opened or made last. */
+  /**
+   * The second image of each volume that exists in two pools. `images` has the image that was opened or created last.
+   */
   readonly twins = new Map<string, Image>();
   readonly copies = new Map<string, Copy>();
   readonly snapshots = new Map<string, StoredSnapshot>();
@@ -92,19 +101,22 @@ export class Directory {
     this.images.set(image.uid, image);
   }
 
-  /** One volume of a whole snapshot. */
+  /** Returns one volume of a complete snapshot. */
   part({ snapshot, uid }: PartRef): Frozen | undefined {
     const found = this.snapshots.get(snapshot);
     return found?.isWhole === true ? found.volumes.get(uid) : undefined;
   }
 
-  /** The same, or a view that can be read. */
+  /** Like `part`, but also accepts a view that can be read. */
   partOrView(ref: PartRef): Frozen | undefined {
     const found = this.snapshots.get(ref.snapshot);
     return found !== undefined && isOpenView(found) ? found.volumes.get(ref.uid) : this.part(ref);
   }
 
-  /** A snapshot since which this host knows the changes. */
+  /**
+   * Returns one volume of a snapshot that can be the base of an incremental copy, because this host knows the changes
+   * since then.
+   */
   base(ref: PartRef): Frozen | undefined {
     const found = this.snapshots.get(ref.snapshot);
     return found?.view?.isAlive() === true ? found.volumes.get(ref.uid) : this.part(ref);
@@ -137,8 +149,8 @@ export type Source =
   | { readonly refusal: string };
 
 /**
- * What a reader with the content `base` makes of the source. Only the difference is sent if both have the base. If
- * their bases differ, the result is torn.
+ * Returns the content that a reader ends up with, given its own copy of the `base` snapshot. Only the difference is
+ * sent if both sides have the base. If their bases differ, the result is torn.
  */
 export function received(
   source: Exclude<Source, { refusal: string }>,

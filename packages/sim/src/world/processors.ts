@@ -1,10 +1,13 @@
-/** The processors of simulated hosts, and what QEMU makes of its `-cpu` on them. */
+/** Simulates the processors of hosts, and the CPU that a guest sees for a given `-cpu` option of QEMU. */
 
 import type { Processor } from '@n3x/core/model/move/live';
 import { PLAIN_MODEL } from '@n3x/core/model/placement/cpu-choice';
 import { CPU_FEATURES, CPU_MODELS } from '@n3x/core/model/placement/cpu-names';
 
-/** Two kinds have the same id, as after an update of the microcode. */
+/**
+ * Returns the host's processor, one of three kinds. Two kinds have the same id but different features, as after a
+ * microcode update.
+ */
 function kindOf(hostId: number): { readonly id: string; readonly features: readonly string[] } {
   if (hostId % 3 === 0) return { id: 'GenuineIntel-6-143-8', features: ['avx2', 'pcid', 'avx512f'] };
   return { id: 'GenuineIntel-6-190-0', features: hostId % 3 === 1 ? ['avx2', 'sha-ni', 'pcid'] : ['avx2', 'sha-ni'] };

@@ -1,10 +1,10 @@
 /** Tracks which hosts can reach each other. Obstacles are independent, so one may end while another remains. */
 import type { NodeId } from '@n3x/core/raft/types';
 
-/** Whether it blocks messages from `from` to `to`. */
+/** A predicate that returns true if it blocks messages from `from` to `to`. */
 export type Obstacle = (from: NodeId, to: NodeId) => boolean;
 
-/** Hosts in different groups cannot communicate. A host in no group reaches all. */
+/** Returns an obstacle that separates the groups from each other. A host in no group reaches all hosts. */
 export function between(groups: readonly (readonly NodeId[])[]): Obstacle {
   const groupOf = new Map(groups.flatMap((group, index) => group.map((id) => [id, index] as const)));
   return (from, to) => {

@@ -2,18 +2,18 @@
 import type { Manifest } from '@n3x/core/model/backup/backup-job';
 import type { SavedState, Stored } from '@n3x/core/model/backup/stored-backup';
 
-/** A snapshot of restic. */
+/** A restic snapshot: one backup of a VM. */
 export interface Kept extends Stored {
-  /** The job that stored it. Empty for those of another cluster. */
+  /** The job that stored it. Empty for the backups of another cluster. */
   readonly job: string;
-  /** The snapshot that it has read. Undefined for a VM without volumes. */
+  /** The n3x snapshot that the job has read. Undefined for a VM without volumes. */
   readonly snapshot?: string | undefined;
   readonly volumes: Manifest['volumes'];
   /** The content of each volume. */
   readonly contents: readonly number[];
 }
 
-/** A state of a cluster. */
+/** A saved state of a cluster: a cluster backup. */
 export interface KeptState extends SavedState {
   readonly vmUids: ReadonlySet<string>;
 }
@@ -30,7 +30,7 @@ export class Repository {
   readonly states = new Map<string, KeptState>();
   /** The jobs that have left data to which no snapshot refers. */
   readonly unused = new Set<string>();
-  /** The lock of a killed process stays for a while. */
+  /** The current locks. The lock of a killed process stays for a while. */
   readonly locks = new Set<{ readonly isExclusive: boolean }>();
   condition: Condition = 'fine';
   /** How often a prune has moved data. A reader that began before then misses files. */

@@ -1,6 +1,9 @@
-/** Declares the rules that the simulator checks. Each stands beside its checker, with all that is said about it. */
+/**
+ * The registry of the rules that the simulator checks. Each rule is declared beside its checker, together with its
+ * explanation.
+ */
 
-/** Kinds of events that the story of a violation can show. */
+/** The kinds of events that the explanation of a violation can show. */
 export type StoryKind = 'votes' | 'entries' | 'snapshots' | 'reads' | 'heartbeats' | 'writes' | 'applies' | 'clients';
 
 /** An explanation of a rule, for readers who have never seen it violated. */
@@ -24,7 +27,7 @@ const declared = new Map<string, Rule>();
 /** The rules of all loaded checkers, by name. `simulator.ts` loads them all. */
 export const RULES: ReadonlyMap<string, Rule> = declared;
 
-/** Declares a rule, and returns its name for violations. Without a `promise`, the summary serves as one. */
+/** Declares a rule, and returns its name for use in violations. `promise` defaults to the summary. */
 export function rule(name: string, texts: Omit<Rule, 'promise'> & { readonly promise?: string }): string {
   if (declared.has(name)) throw new Error(`the rule ${name} is declared twice`);
   const { summary } = texts;

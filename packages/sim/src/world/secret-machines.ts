@@ -1,4 +1,4 @@
-/** Connects the twins of the secret driver to the daemons of a world. */
+/** Connects the simulated secret drivers to the daemons of a world. */
 import type { Random } from '@n3x/core/base/random';
 import { SECRET_NOT_READY } from '@n3x/core/host/vm/secret-blocker';
 import type { LoopInput } from '@n3x/core/loop/input';
@@ -9,7 +9,10 @@ import { type SecretWatch, type SimulatedSecretDriver, SimulatedSecrets } from '
 import type { Tampering } from './tampering.ts';
 import type { World } from './world.ts';
 
-/** As in n3xd, a start first writes the VM's disk and fails without it, and a stop removes the disk. */
+/**
+ * Wraps a VM driver so that it handles each VM's disk of secrets as n3xd does. A start first writes that disk and fails
+ * if it cannot, and a stop removes the disk.
+ */
 function withDisks(
   host: ObservedHost,
   driver: DriverPort,
@@ -32,7 +35,7 @@ function withDisks(
   };
 }
 
-/** The keys and values of all machines. It must be among the observers of its world. */
+/** The keys and values of all machines. This object must be among the observers of its world. */
 export class SecretMachines implements WorldObserver {
   readonly #machines = new Map<ObservedHost, SimulatedSecrets>();
   readonly #world: () => World;

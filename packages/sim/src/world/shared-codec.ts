@@ -5,7 +5,7 @@
  */
 
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
-import { type FormatRange, reads } from '@n3x/core/machine/format-range';
+import { type FormatRange, supportsFormat } from '@n3x/core/machine/format-range';
 import type { DecodedProposal } from '@n3x/core/machine/proposal-codec';
 import { same } from '@n3x/core/machine/state/difference';
 import { hasParts } from '@n3x/core/machine/state/in-order';
@@ -33,18 +33,18 @@ export class SharedCodec implements StateCodec {
   /** A starting host hashes each record right after it has read it. */
   #lastRead: Value<RecordObject> | undefined;
 
-  /** With `hashing`, each state keeps its hash from the start. */
+  /** With `hashing`, the codec offers `hash`, so that each state maintains its hash from the start. */
   constructor(mode?: 'hashing') {
     if (mode === 'hashing') this.hash = (key, object) => this.#hash(key, object);
   }
 
   proposal(bytes: Uint8Array, formats: FormatRange = COMMAND_FORMATS): DecodedProposal {
     const format = bytes[0] ?? 0;
-    // Unreadable formats depend on the build.
-    if (!reads(formats, format)) return STATE_CODEC.proposal(bytes, formats);
+    // Do not cache formats that this build cannot read, because that result depends on the build.
+    if (!supportsFormat(formats, format)) return STATE_CODEC.proposal(bytes, formats);
     let decoded = this.#proposals.get(bytes);
     if (decoded === undefined) {
-      decoded = frozen(STATE_CODEC.proposal(bytes, formats));
+      decoded = deepFreeze(STATE_CODEC.proposal(bytes, formats));
       this.#proposals.set(bytes, decoded);
     }
     return decoded;
@@ -53,7 +53,7 @@ export class SharedCodec implements StateCodec {
   record(key: string, bytes: Uint8Array): RecordObject {
     this.#lastRead = this.#records.get(bytes);
     if (this.#lastRead?.key !== key) {
-      this.#lastRead = { key, object: frozen(STATE_CODEC.record(key, bytes)), bytes: undefined, hash: undefined };
+      this.#lastRead = { key, object: deepFreeze(STATE_CODEC.record(key, bytes)), bytes: undefined, hash: undefined };
       this.#records.set(bytes, this.#lastRead);
     }
     return this.#lastRead.object;
@@ -81,16 +81,16 @@ export class SharedCodec implements StateCodec {
   }
 }
 
-function frozen<T extends object>(value: T): T {
+function deepFreeze<T extends object>(value: T): T {
   if (Object.isFrozen(value)) return value;
   Object.freeze(value);
   if (Array.isArray(value)) {
-    for (const part of value) if (hasParts(part)) frozen(part);
+    for (const part of value) if (hasParts(part)) deepFreeze(part);
     return value;
   }
   for (const key in value) {
     const part = value[key];
-    if (hasParts(part)) frozen(part);
+    if (hasParts(part)) deepFreeze(part);
   }
   return value;
 }

@@ -17,22 +17,22 @@ import type { World } from './world.ts';
 /** In ms: the longest step, and how long the lock of a killed restic stays. */
 const STEP_MS = 200;
 const STALE_MS = 2_000;
-/** After this many steps, a copy gives a silent target up. */
+/** A copy gives up on a target that has not answered for this many steps. */
 const STALL_STEPS = 10;
-/** The slices of a check. */
+/** Number of slices into which a check of a repository is divided. */
 const SLICES = 3;
 /** The content of every volume in a client's file. */
 const FILE_CONTENT = 7;
 
 /** Sees what happens in the repositories. */
 export interface RepositoryObserver {
-  /** A job has written data. `backup` is what it has completed with that. */
+  /** A job has written data. `backup` is set if that write stored a backup. */
   written(job: string, backup?: Kept): void;
   copied(copy: Kept): void;
   /** A job has read one slice of a target. */
   verified(job: string, target: string, slice: Slices): void;
   actionEnded(action: BackupAction, outcome: BackupOutcome): void;
-  /** Comes after the deletion. */
+  /** Called after a backup was deleted. */
   forgotten(job: string, backup: Kept): void;
   stateForgotten(job: string, state: KeptState, repository: Repository): void;
 }
@@ -45,7 +45,7 @@ interface Run {
   unlock(): void;
 }
 
-/** Each yield takes some time. */
+/** The steps of an action. Each yield takes some simulated time. */
 type Steps<Result = BackupOutcome> = Generator<void, Result>;
 
 const DONE: BackupOutcome = { ok: true };
@@ -54,7 +54,7 @@ function failure(message: string): BackupOutcome {
   return { ok: false, message };
 }
 
-function passing(message: string): BackupOutcome {
+function transientFailure(message: string): BackupOutcome {
   return { ok: false, message, isPassing: true };
 }
 
@@ -67,7 +67,7 @@ export class SimulatedBackups {
   readonly #observer: RepositoryObserver;
   readonly #repositories = new Map<string, Repository>();
   #ids = 0;
-  /** Whether a backup may fail after it is stored whole. */
+  /** Whether a backup job may report a failure although it has stored its backup. */
   losesAnswers = true;
 
   constructor(world: () => World, random: Random, observer: RepositoryObserver) {
@@ -175,11 +175,11 @@ export class SimulatedBackups {
     return { ok: true, ...(after !== undefined && { slices }) };
   }
 
-  /** One request to the server. Returns its failure. */
+  /** Simulates one request to the server, and waits while the server is silent. Returns the failure, if any. */
   *#request(repository: Repository): Steps<BackupOutcome | undefined> {
     do yield;
     while (repository.condition === 'silent');
-    return repository.condition === 'refusing' ? passing(`${repository.name} does not answer`) : undefined;
+    return repository.condition === 'refusing' ? transientFailure(`${repository.name} does not answer`) : undefined;
   }
 
   *#lock(run: Run, repository: Repository, isExclusive: boolean): Steps<void> {
@@ -206,7 +206,10 @@ export class SimulatedBackups {
     return outcome.ok ? DONE : failure(outcome.message);
   }
 
-  /** Only the changes since the base are read. If the parent is not of that base, the result never existed. */
+  /**
+   * Returns the content that a backup reads from each volume, or undefined if the snapshot is gone. Only the changes
+   * since the base are read, so the content is `TORN` if the parent backup does not match that base.
+   */
   #read({ host }: Run, repository: Repository, { snapshot, parent }: BackupActionOf<'save'>): number[] | undefined {
     const { visible } = host.volumes;
     const earlier = parent && repository.snapshots.get(parent.id);
@@ -222,7 +225,7 @@ export class SimulatedBackups {
   *#save(run: Run, repository: Repository, action: BackupActionOf<'save'>): Steps {
     const { job, manifest, facts, snapshot } = action;
     const contents = this.#read(run, repository, action);
-    if (contents === undefined) return passing('its snapshot is gone from its pool');
+    if (contents === undefined) return transientFailure('its snapshot is gone from its pool');
     if (run.host.volumes.lacksRoom()) return { ok: false, message: 'a pool is full', isPoolFull: true };
     const { name: vm, uid: vmUid, cluster: clusterId, atMs, consistency, volumes } = manifest;
     const about = { ...facts, job, target: repository.name, vm, vmUid, clusterId, atMs, consistency, sizeMib: 0 };
@@ -235,7 +238,8 @@ export class SimulatedBackups {
       const refused = yield* this.#request(repository);
       if (refused !== undefined) return refused;
       if (repository.condition === 'full') return FULL;
-      if (this.#read(run, repository, action) === undefined) return passing('its snapshot has gone from its pool');
+      if (this.#read(run, repository, action) === undefined)
+        return transientFailure('its snapshot has gone from its pool');
       if (isWhole && hasSteps && this.losesAnswers && this.#random.below(2) === 0) return this.#breakOff();
       id = this.newId();
       const backup = { ...about, id, isWhole, volumes, contents, snapshot: snapshot?.id };
@@ -252,7 +256,7 @@ export class SimulatedBackups {
   }
 
   #breakOff(): BackupOutcome {
-    return this.#random.below(2) === 0 ? passing('the connection broke') : failure('its key no longer fits');
+    return this.#random.below(2) === 0 ? transientFailure('the connection broke') : failure('its key no longer fits');
   }
 
   #list({ snapshots, states, condition }: Repository): Listing {
@@ -261,7 +265,10 @@ export class SimulatedBackups {
     return { stored: stored.filter(() => this.#random.below(2) === 0), gap: 'a snapshot cannot be read' };
   }
 
-  /** A copy holds up the prunes of its source. So it must not wait for a silent target for ever, and restic does not. */
+  /**
+   * Waits a limited time for both repositories, and returns a failure if one does not answer. A copy blocks the prunes
+   * of its source, so like restic it must not wait for ever.
+   */
   *#reach(both: readonly Repository[]): Steps<BackupOutcome | undefined> {
     yield;
     for (let step = 0; step < STALL_STEPS && both.some(({ condition }) => condition === 'silent'); step++) yield;

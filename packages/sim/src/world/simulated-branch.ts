@@ -11,7 +11,7 @@ export interface DeclaredGuest {
   readonly tag: string;
   /** Only a set has it. */
   readonly replicas?: number | undefined;
-  /** The host that it is pinned to. */
+  /** The host that the guest is pinned to. */
   readonly host?: string | undefined;
   readonly power?: 'running' | 'stopped' | undefined;
 }
@@ -19,7 +19,7 @@ export interface DeclaredGuest {
 /** What a commit declares. */
 export interface Content {
   readonly guests: ReadonlyMap<string, DeclaredGuest>;
-  /** By the name of a host: how the path of its system ends. */
+  /** The end of the path of each host's system, by host name. */
   readonly systems: ReadonlyMap<string, string>;
 }
 
@@ -41,9 +41,9 @@ export function contains(commit: Commit | undefined, id: string): boolean {
 }
 
 export class SimulatedBranch {
-  /** Each head that it has had, oldest first. A forced push can bring one back. */
+  /** Every head that the branch has had, oldest first. A forced push can bring an old head back. */
   readonly heads: Commit[] = [];
-  /** Whether the server answers nobody. */
+  /** Whether the Git server is unreachable for everybody. */
   isAway = false;
   /** The hosts whose builds cannot reach it. */
   readonly cutOff = new Set<string>();

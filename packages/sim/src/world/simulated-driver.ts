@@ -45,7 +45,7 @@ const WRITE_MS: readonly [number, number] = [300, 3_000];
 
 /** Time in ms between two regular checks of the host. */
 const POLL_MS = 5_000;
-/** Longest time in ms from the end of a stall until a poll that was due in it. */
+/** Maximum time in ms from the end of a stall until a poll that fell due during the stall. */
 const OVERDUE_POLL_MS = 250;
 const SHUTDOWN_POLL_MS = 250;
 
@@ -82,7 +82,7 @@ export class SimulatedDriver {
   tenant: Tenant = NOBODY;
   /** Whether guests get ready on the machine's NixOS system. */
   bootsGuests = true;
-  /** Names of the guests that do not get ready, for reasons of their own. */
+  /** Names of the guests that do not get ready, whatever the host's system is. */
   readonly sick = new Set<string>();
   /** Set on a machine whose guests can migrate live. */
   transfers: MachineTransfers | undefined;
@@ -95,7 +95,7 @@ export class SimulatedDriver {
       if (!vm.frozen) this.#machine.onFrozen(vm.uid, isPaused);
     },
     kill: (vm) => this.#exit(vm, { code: null, signal: 'SIGKILL', atMs: this.#bootMs() }),
-    tell: () => this.#tell(),
+    tell: () => this.#report(),
   };
 
   constructor(time: DriverTime, random: Random, bootMs: () => number, profile: DriverProfile, machine = BARE_MACHINE) {
@@ -177,16 +177,19 @@ export class SimulatedDriver {
     return vm !== undefined && !isOf(this.tenant, vm.mark);
   }
 
-  /** The fencing watchdog fires, `lateMs` after its deadline. Returns whether a VM still runs within its grace. */
+  /**
+   * Called when the fencing watchdog fires, `lateMs` after its deadline. Freezes or ends the VMs that are due, and
+   * returns whether a VM still runs within its grace period.
+   */
   fence(lateMs: number): boolean {
     const running = [...this.#vms.values()].filter((vm) => vm.fenced && vm.process !== undefined && !vm.frozen);
     const due = running.filter((vm) => !vm.freezes || vm.graceMs <= lateMs);
     for (const vm of due) {
       this.#fencedEnds++;
       if (vm.freezes) this.#freeze(vm, true);
-      else this.#order(vm, { cutShort: 'watchdog' });
+      else this.#endByOrder(vm, { cutShort: 'watchdog' });
     }
-    if (due.length > 0 && !this.#machine.isStalled()) this.#tell();
+    if (due.length > 0 && !this.#machine.isStalled()) this.#report();
     return due.length < running.length;
   }
 
@@ -197,8 +200,8 @@ export class SimulatedDriver {
     );
   }
 
-  /** Tells the watchdog what to do with a VM. */
-  #list({ name, uid, freezes, graceMs = 0 }: DriverVm): void {
+  /** Tells the watchdog whether to freeze or kill a VM, and after which grace period. */
+  #setWatchdogPolicy({ name, uid, freezes, graceMs = 0 }: DriverVm): void {
     const vm = this.#vms.get(name);
     if (vm?.uid === uid) Object.assign(vm, { freezes: freezes === true, graceMs });
   }
@@ -213,10 +216,13 @@ export class SimulatedDriver {
     const vm = this.#vms.get(name);
     if (vm?.frozen !== true || this.#bootMs() >= untilMs || !this.#machine.mayStart()) return;
     this.#freeze(vm, false);
-    this.#tell();
+    this.#report();
   }
 
-  /** The machine goes down in order: nothing starts any more, and each guest needs up to `mostMs`. Calls `off` at the end. */
+  /**
+   * Shuts the machine down in an orderly way: no VM starts any more, and each guest takes up to `mostMs` to stop. Calls
+   * `off` at the end.
+   */
   shutDown(mostMs: number, off: () => void): void {
     this.#isShuttingDown = true;
     const power = this.#power;
@@ -226,10 +232,10 @@ export class SimulatedDriver {
       for (const one of left) {
         const { vm } = one;
         if (this.#shutdownOrder?.held.includes(vm.name) === true) one.atMs += SHUTDOWN_POLL_MS;
-        else if (vm.frozen) this.#order(vm, { cutShort: 'shutdown' });
-        else if (this.#time.nowMs >= one.atMs) this.#order(vm, { withHost: true });
+        else if (vm.frozen) this.#endByOrder(vm, { cutShort: 'shutdown' });
+        else if (this.#time.nowMs >= one.atMs) this.#endByOrder(vm, { withHost: true });
       }
-      this.#tell();
+      this.#report();
       const staysUp = this.#shutdownOrder?.staysUp === true;
       if (staysUp || left.some(({ vm }) => vm.process !== undefined)) this.#time.after(SHUTDOWN_POLL_MS, inspect);
       else off();
@@ -237,8 +243,8 @@ export class SimulatedDriver {
     inspect();
   }
 
-  /** Ends a process, if there is one, which did not end on its own. */
-  #order(vm: MicroVm, how: Pick<Extract<VmCourse, { type: 'ended' }>, 'cutShort' | 'withHost'> = {}): void {
+  /** Ends the VM's process, if it has one, and reports that end as ordered from outside. */
+  #endByOrder(vm: MicroVm, how: Pick<Extract<VmCourse, { type: 'ended' }>, 'cutShort' | 'withHost'> = {}): void {
     if (vm.process === undefined) return;
     this.#machine.onCourse({ type: 'ended', uid: vm.uid, cause: 'order', code: null, ...how });
     this.#end(vm);
@@ -250,7 +256,7 @@ export class SimulatedDriver {
     return [...this.#vms.values()].filter((vm) => vm.managed && vm.process !== undefined).map((vm) => vm.uid);
   }
 
-  /** A user creates a microVM that n3x does not know. Observers know it by `uid`. */
+  /** Creates a microVM that n3x does not know, as a user would. Observers know it by `uid`. */
   place(name: string, uid: string, runs: boolean, runner = `/nix/store/${name}`): void {
     const process = runs ? { pid: this.#nextPid++, startedAtMs: this.#bootMs() } : undefined;
     const vm = {
@@ -262,12 +268,12 @@ export class SimulatedDriver {
       ready: runs,
     };
     this.#vms.set(name, vm);
-    if (runs && this.#machine.disks.places?.open(vm)) this.#goOnWriting(vm, process, []);
+    if (runs && this.#machine.disks.places?.open(vm)) this.#keepWriting(vm, process, []);
     if (runs) this.#machine.onProcess(uid, true);
-    this.#tell();
+    this.#report();
   }
 
-  /** Whether n3x has marked it. */
+  /** Whether n3x manages the VM. */
   manages(name: string): boolean {
     return this.#vms.get(name)?.managed === true;
   }
@@ -277,7 +283,7 @@ export class SimulatedDriver {
     return this.#vms.get(name)?.process !== undefined;
   }
 
-  /** Tells the present process of a VM from all others. Undefined when it has none. */
+  /** Returns an object that identifies the VM's current process, or undefined if it has none. */
   processOf(name: string): object | undefined {
     return this.#vms.get(name)?.process;
   }
@@ -291,20 +297,20 @@ export class SimulatedDriver {
     if (typeof evaluated === 'string') return;
     const built = { ...evaluated, builtGeneration: generation, startedGeneration: generation };
     Object.assign(found, { ...built, managed: true, epoch, restarts: 0, again: [], mark: this.tenant.mark });
-    this.#tell();
+    this.#report();
   }
 
-  /** Removes the marks and leaves everything else. */
+  /** Hands a VM back to its user: removes n3x's marks, and leaves everything else. */
   release(name: string, uid: string): void {
     const found = this.#vms.get(name);
     if (found?.uid !== uid) return;
     found.managed = false;
     this.#machine.disks.places?.handBack(found);
-    this.#tell();
+    this.#report();
   }
 
-  /** The VM, if n3x may act on it. */
-  #own(name: string, uid: string): MicroVm | undefined {
+  /** Returns the VM if n3x manages it under this uid. Tells the observers if another member left it here. */
+  #managedVm(name: string, uid: string): MicroVm | undefined {
     const vm = this.#vms.get(name);
     if (vm?.uid !== uid || !vm.managed) return undefined;
     if (!isOf(this.tenant, vm.mark)) this.tenant.touched(`microVM ${name}`, vm.mark);
@@ -325,7 +331,7 @@ export class SimulatedDriver {
       },
       thaw: (name, untilMs) => this.#time.after(this.#slowed(this.#care.below(100)), () => this.#thaw(name, untilMs)),
       watch: (vms) => {
-        for (const { vm } of vms) if (vm.fenceIndex === undefined) this.#list(vm);
+        for (const { vm } of vms) if (vm.fenceIndex === undefined) this.#setWatchdogPolicy(vm);
         this.#watched = vms;
       },
       keepSources: () => undefined,
@@ -344,7 +350,7 @@ export class SimulatedDriver {
     if (kind === 'process') return;
     this.#power++;
     this.#isShuttingDown = false;
-    for (const vm of this.#vms.values()) this.#order(vm);
+    for (const vm of this.#vms.values()) this.#endByOrder(vm);
   }
 
   /** The VM ends on its own, or because it is unhealthy. */
@@ -368,11 +374,14 @@ export class SimulatedDriver {
   #inspect(incarnation: number): void {
     if (incarnation !== this.#incarnation) return;
     const isStalled = this.#machine.isStalled();
-    if (!isStalled) this.#tell();
+    if (!isStalled) this.#report();
     this.#time.after(isStalled ? OVERDUE_POLL_MS : POLL_MS, () => this.#inspect(incarnation));
   }
 
-  /** Only a poll puts a running guest on the list of the watchdog, or takes it off. A frozen one stays. */
+  /**
+   * Adds running guests to the watchdog's list or removes them, as the daemon wants. Only a poll does that. A frozen
+   * guest stays on the list.
+   */
   #changeFences(): void {
     for (const { vm: wanted } of this.#watched) {
       const vm = this.#vms.get(wanted.name);
@@ -380,11 +389,12 @@ export class SimulatedDriver {
       vm.fenceIndex = wanted.fenceIndex;
       if (wanted.fenceIndex === undefined) continue;
       vm.fenced = wanted.fenced;
-      this.#list(wanted);
+      this.#setWatchdogPolicy(wanted);
     }
   }
 
-  #tell(): void {
+  /** Reports all VMs to the daemon, if one runs. */
+  #report(): void {
     if (this.#listener !== undefined) this.#changeFences();
     this.#listener?.observed([...this.#vms.values()].map(observedOf));
   }
@@ -416,7 +426,7 @@ export class SimulatedDriver {
       // An action of an earlier daemon that a later one has completed is not repeated.
       const isOver = action.type === 'start' && this.#vms.get(action.vm.name)?.starts !== starts;
       const outcome: DriverOutcome = fails ? failure(action, hangs) : isOver ? { ok: true } : this.#do(action);
-      if (outcome.ok) this.#tell();
+      if (outcome.ok) this.#report();
       if (incarnation === this.#incarnation) this.#listener?.done(token, outcome);
     });
   }
@@ -439,24 +449,24 @@ export class SimulatedDriver {
       case 'start':
         return this.#start(action);
       case 'insert':
-        Object.assign(this.#own(action.name, action.uid) ?? {}, { cdroms: action.cdroms });
+        Object.assign(this.#managedVm(action.name, action.uid) ?? {}, { cdroms: action.cdroms });
         return { ok: true };
       case 'keys':
-        return askForKeys(this.#own(action.name, action.uid), action.wanted);
+        return askForKeys(this.#managedVm(action.name, action.uid), action.wanted);
       case 'plug':
         return this.#plug(action);
       case 'switch':
       case 'keep': {
-        const vm = this.#own(action.name, action.uid);
+        const vm = this.#managedVm(action.name, action.uid);
         return (vm && this.switches?.(vm, action)) ?? refusal('Unsupported', 'it cannot switch');
       }
       case 'send':
       case 'resume': {
-        const vm = this.#own(action.name, action.uid);
+        const vm = this.#managedVm(action.name, action.uid);
         return (vm && this.transfers?.perform(vm, action)) ?? refusal('Unsupported', 'it cannot migrate live');
       }
       case 'stop': {
-        const vm = this.#own(action.name, action.uid);
+        const vm = this.#managedVm(action.name, action.uid);
         if (vm === undefined) return { ok: true };
         Object.assign(vm, { lastExit: undefined, transfer: undefined });
         if (action.unhealthy === true) {
@@ -469,7 +479,7 @@ export class SimulatedDriver {
         return { ok: true };
       }
       case 'remove': {
-        const vm = this.#own(action.name, action.uid);
+        const vm = this.#managedVm(action.name, action.uid);
         if (vm === undefined) return { ok: true };
         this.#end(vm);
         this.#vms.delete(action.name);
@@ -480,7 +490,7 @@ export class SimulatedDriver {
   }
 
   #plug({ name, uid, volumes, epoch }: Extract<DriverAction, { type: 'plug' }>): DriverOutcome {
-    const vm = this.#own(name, uid);
+    const vm = this.#managedVm(name, uid);
     if (vm?.process === undefined) return { ok: true };
     const others = (vm.volumes ?? []).filter((old) => !volumes.some((one) => one.uid === old.uid));
     vm.volumes = [...others, ...volumes];
@@ -490,7 +500,7 @@ export class SimulatedDriver {
 
   #build(wanted: DriverVm): DriverOutcome {
     const { name, uid } = wanted;
-    const found = this.#own(name, uid);
+    const found = this.#managedVm(name, uid);
     const built = builtFor(wanted);
     if (found === undefined && this.#vms.has(name)) return refusal('NotManaged', `${name} is another VM`);
     if (built === undefined) return BAD_SOURCE;
@@ -501,21 +511,21 @@ export class SimulatedDriver {
     return { ok: true };
   }
 
-  #goOnWriting(vm: MicroVm, process: MicroVm['process'], volumes: readonly AttachedVolume[]): void {
+  #keepWriting(vm: MicroVm, process: MicroVm['process'], volumes: readonly AttachedVolume[]): void {
     this.#time.after(this.#between(WRITE_MS), () => {
       if (vm.process !== process) return;
       if (!vm.frozen && !vm.paused) {
         this.#machine.disks.write(volumes);
         this.#machine.disks.places?.write(vm);
       }
-      this.#goOnWriting(vm, process, volumes);
+      this.#keepWriting(vm, process, volumes);
     });
   }
 
   #start(start: Extract<DriverAction, { type: 'start' }>): DriverOutcome {
     const { vm: wanted, restarts, again, cdroms, incoming } = start;
     const { name, uid, fenced, epoch, volumes } = wanted;
-    const vm = this.#own(name, uid);
+    const vm = this.#managedVm(name, uid);
     if (vm === undefined) return refusal('NotBuilt', `${name} has no runner`);
     if (vm.process !== undefined) return { ok: true };
     if (fenced && !this.#machine.mayStart()) return refusal(NO_LEASE, `the lease expired before ${name} was started`);
@@ -526,7 +536,7 @@ export class SimulatedDriver {
     vm.cdroms = cdroms;
     vm.volumes = volumes ?? [];
     bootWithKeys(vm, wanted);
-    this.#list(this.#watched.find((one) => one.vm.uid === uid)?.vm ?? wanted);
+    this.#setWatchdogPolicy(this.#watched.find((one) => one.vm.uid === uid)?.vm ?? wanted);
     vm.leaseLost = false;
     vm.unhealthySinceMs = undefined;
     const process = { pid: this.#nextPid++, startedAtMs: this.#bootMs() };
@@ -554,7 +564,7 @@ export class SimulatedDriver {
     if (volumes !== undefined) this.#machine.disks.open(volumes, epoch);
     const hasPlaces = this.#machine.disks.places?.open(vm) === true;
     const mounted = volumes?.filter((volume) => isMountedBy(vm.runner, volume));
-    if (mounted !== undefined || hasPlaces) this.#goOnWriting(vm, vm.process, mounted ?? []);
+    if (mounted !== undefined || hasPlaces) this.#keepWriting(vm, vm.process, mounted ?? []);
     this.#machine.onProcess(uid, true);
     const isBad = vm.runner.endsWith('/boot');
     const bootMs = this.#between(this.#profile.paces?.get(name)?.bootMs ?? this.#profile.bootMs);
@@ -582,7 +592,7 @@ export class SimulatedDriver {
       if (vm.process !== process || process === undefined) return;
       if (vm.frozen) return this.#later(vm, POLL_MS, happen);
       happen();
-      this.#tell();
+      this.#report();
     });
   }
 }

@@ -23,10 +23,13 @@ export class SimulatedFence {
   readonly #time: FenceTime;
   readonly #clock: HostClock;
   readonly #random: Random;
-  readonly #goesOff: (lateMs: number) => unknown;
+  readonly #fire: (lateMs: number) => unknown;
   /** How many of a thousand attempts to arm it fail. */
   readonly #failPermille: number;
-  /** Set if the kernel's watchdog is on. It resets the machine if a guest executes that was due so long after the deadline. */
+  /**
+   * Set if the kernel's watchdog is on. The callback resets the machine if a guest still executes that should have
+   * stopped by `lateMs` after the deadline.
+   */
   resetIfOverdue: ((lateMs: number) => void) | undefined;
   #faults = 0;
   /** Number of faults that keep it from firing. */
@@ -37,7 +40,10 @@ export class SimulatedFence {
   /** Increases with each deadline, which cancels earlier checks. */
   #armed = 0;
 
-  /** `goesOff` fences the VMs whose grace is over so long after the deadline. It returns true to be called again. */
+  /**
+   * `goesOff` is called when the watchdog fires, `lateMs` after the deadline, and fences the VMs whose grace period is
+   * over. It returns true to be called again.
+   */
   constructor(
     time: FenceTime,
     clock: HostClock,
@@ -49,16 +55,19 @@ export class SimulatedFence {
     this.#clock = clock;
     this.#random = random;
     this.#failPermille = failPermille;
-    this.#goesOff = goesOff;
+    this.#fire = goesOff;
   }
 
-  /** Lets every attempt to arm it fail, until the returned function is called. */
+  /** Makes every attempt to arm the watchdog fail, until the returned function is called. */
   break(): () => void {
     this.#faults++;
     return () => this.#faults--;
   }
 
-  /** Lets it take new deadlines without firing, as when it waits for a disk, until the returned function is called. */
+  /**
+   * Keeps the watchdog from firing, as when it waits for a disk, until the returned function is called. It still
+   * accepts new deadlines.
+   */
   delay(): () => void {
     this.#delays++;
     return () => this.#delays--;
@@ -99,7 +108,7 @@ export class SimulatedFence {
         this.#time.after(ARM_MS[0], () => {
           const lateMs = this.#clock.nowMs - this.#deadlineMs;
           const isOut = this.#isDead || this.#delays > 0;
-          if (incarnation === this.#incarnation && isOut && lateMs >= 0) this.#goesOff(lateMs);
+          if (incarnation === this.#incarnation && isOut && lateMs >= 0) this.#fire(lateMs);
         });
       },
     };
@@ -122,7 +131,7 @@ export class SimulatedFence {
     if (this.resetIfOverdue !== undefined) this.#watchByKernel(this.#armed);
   }
 
-  /** The reset comes as late as it may. */
+  /** Simulates the kernel's watchdog, which resets the machine at the latest permitted moment. */
   #watchByKernel(armed: number): void {
     if (armed !== this.#armed) return;
     const lateMs = this.#clock.nowMs - this.#deadlineMs - RESET_SECONDS * 1_000 + POLL_MS;
@@ -133,7 +142,7 @@ export class SimulatedFence {
   #inspect(armed: number): void {
     if (armed !== this.#armed || this.#isDead) return;
     const leftMs = this.#deadlineMs - this.#clock.nowMs;
-    if (leftMs <= 0 && this.#delays === 0 && this.#goesOff(-leftMs) !== true) return;
+    if (leftMs <= 0 && this.#delays === 0 && this.#fire(-leftMs) !== true) return;
     this.#time.after(this.#clock.trueMs(leftMs > 0 ? Math.min(leftMs, POLL_MS) : GRACE_POLL_MS), () =>
       this.#inspect(armed),
     );

@@ -6,7 +6,10 @@ import type { HookedTurn, ObservedSystem, ObservedTurn } from '@n3x/core/ports/s
 export class SimulatedHooks {
   /** Whether the machine has any. */
   exist = false;
-  /** The truth, for the checkers. `leaving`: the first hook has begun, or failed. `stuck`: the second one has failed. */
+  /**
+   * The machine's true state in the service, for the checkers. `leaving`: the `before` hook has begun, or failed.
+   * `stuck`: the `after` hook has failed.
+   */
   service: 'in' | 'leaving' | 'out' | 'stuck' = 'in';
   #noted: HookedTurn | undefined;
   #outcomes: Pick<ObservedTurn, 'before' | 'after'> = {};
@@ -19,7 +22,7 @@ export class SimulatedHooks {
     };
   }
 
-  /** The first hook begins. */
+  /** Records the turn, and begins the `before` hook. */
   begin(turn: HookedTurn): void {
     this.#noted = turn;
     this.#outcomes = {};
@@ -33,7 +36,7 @@ export class SimulatedHooks {
     else if (hook === 'after' && this.service !== 'in') this.service = 'stuck';
   }
 
-  /** Removes the note from the disk. */
+  /** Removes the record of the turn from the disk. */
   forget(): void {
     this.#noted = undefined;
   }

@@ -201,7 +201,10 @@ export class SimulatedHost implements ObservedHost {
     return this.#parts.sources?.facts(facts) ?? facts;
   }
 
-  /** Installs this build, or else a later build with one more format, and restarts it like a supervisor. */
+  /**
+   * Upgrades to the current build of n3x, or from there to a later build with one more command format. A running daemon
+   * restarts, as under a supervisor.
+   */
   upgrade(): void {
     const [lowest, highest] = this.#formats;
     this.replaceBuild([lowest, Math.max(highest + 1, COMMAND_FORMATS[1])]);
@@ -238,8 +241,8 @@ export class SimulatedHost implements ObservedHost {
   }
 
   /**
-   * Loses its data directory like {@link SimulatedHost.wipe}. But only `kind` ends, and its VMs' disks remain for a new
-   * host.
+   * Loses the data directory like {@link SimulatedHost.wipe}. But the crash is only of the given `kind`, and the disks
+   * of the VMs remain for a new host.
    */
   reinstall(kind: CrashKind): void {
     this.#keepsDisks = true;
@@ -315,7 +318,7 @@ export class SimulatedHost implements ObservedHost {
     try {
       this.#loop = new HostLoop(tampering.options?.(options) ?? options, ports, stored, stateCodec);
     } catch (error) {
-      this.#threw(error);
+      this.#handleLoopError(error);
       return;
     }
     this.#exitIfFatal();
@@ -346,7 +349,7 @@ export class SimulatedHost implements ObservedHost {
     });
   }
 
-  /** The machine's NixOS system starts the daemon, or has none. */
+  /** Enables or disables the daemon, depending on whether the machine's NixOS system starts it. */
   #enable(runs: boolean): void {
     if (runs !== this.#isDisabled) return;
     this.#isDisabled = !runs;
@@ -467,14 +470,17 @@ export class SimulatedHost implements ObservedHost {
       if (wakeMs !== null && this.#wakes !== loop) this.#armWake(loop, wakeMs);
       if (this.#fatal === undefined) this.#parts.observer.settled?.(this, loop.status);
     } catch (error) {
-      this.#threw(error);
+      this.#handleLoopError(error);
       return;
     }
     this.#exitIfFatal();
   }
 
-  /** A defect that the loop finds in itself is a violation. */
-  #threw(error: unknown): void {
+  /**
+   * Handles an error from the loop. After a version error the daemon stays down for an operator. Any other error is a
+   * violation.
+   */
+  #handleLoopError(error: unknown): void {
     if (error instanceof N3xError && error.code === ERROR_CODES.version) {
       this.keepDown('process');
       this.#parts.onRefused(this, error);
@@ -487,7 +493,7 @@ export class SimulatedHost implements ObservedHost {
     );
   }
 
-  /** A process that exits is restarted. */
+  /** Ends and restarts the daemon if the loop has reported a fatal event. */
   #exitIfFatal(): void {
     if (this.#fatal === undefined) return;
     this.crash('process');

@@ -1,6 +1,6 @@
 /**
- * The twin of the image driver. Work has several steps, and a part of it stays on the disk when a daemon ends between two
- * of them. Every download gets another file, as from a vendor's `latest`.
+ * Simulates the image driver. An action has several steps, and its partial result stays on the disk if the daemon ends
+ * between two steps. Every download yields a different file, like a vendor's `latest` URL.
  */
 import type { Random } from '@n3x/core/base/random';
 import { imageFor } from '@n3x/core/host/images/reconcile';
@@ -32,7 +32,10 @@ export interface StoredImage {
 
 type Fill = Exclude<ImageAction, { type: 'drop' }>;
 
-/** The images of all machines. URLs with `html` are no images, those with `down` never answer, and `iso` makes an ISO. */
+/**
+ * The images of all machines. A URL that contains `html` is not an image, one with `down` never answers, and one with
+ * `iso` yields an ISO.
+ */
 export class SimulatedImages {
   /** Whether transfers break off at random. */
   isFlaky = true;
@@ -71,7 +74,7 @@ export class SimulatedImages {
     const latest = new Map<string, ImageAction>();
     const later = (delayMs: number, run: () => void): void =>
       void this.#world().timeline.after(delayMs, () => host.isUp && this.#ports.get(host) === port && run());
-    const tell = (): void => {
+    const report = (): void => {
       const { failure, tenant } = host.volumes;
       const found = failure === undefined ? [...this.of(host)] : [];
       deliver({
@@ -80,7 +83,7 @@ export class SimulatedImages {
       });
     };
     const inspect = (): void => {
-      tell();
+      report();
       later(POLL_MS, inspect);
     };
     const run = (token: number, action: ImageAction): void =>
@@ -93,7 +96,7 @@ export class SimulatedImages {
           run(token, action);
           return;
         }
-        tell();
+        report();
         deliver({ type: 'imageDone', token, outcome });
       });
     const port: ImagePort = {
@@ -107,7 +110,7 @@ export class SimulatedImages {
     return port;
   }
 
-  /** Undefined while there are more steps. */
+  /** Performs one step of an action. Returns its outcome, or undefined while more steps remain. */
   #step(host: SimulatedHost, action: ImageAction): DriverOutcome | undefined {
     const disk = this.of(host);
     const { failure } = host.volumes;

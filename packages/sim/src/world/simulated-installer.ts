@@ -1,4 +1,7 @@
-/** A machine that runs the real decisions of an installer, on disks that change their names, and with a twin of disko. */
+/**
+ * Simulates a machine that is being installed. It runs the installer's real logic, on disks whose device names change,
+ * and with a simulated disko.
+ */
 
 import type { Random } from '@n3x/core/base/random';
 import { Installer, type InstallerAction } from '@n3x/core/host/netboot/installer';
@@ -23,7 +26,7 @@ const LABELS = Object.values(SAMPLE_LAYOUT.disks).flat();
 /** One machine. */
 export class SimulatedInstaller {
   peerId = '';
-  /** What it has found at its last poll. */
+  /** The hardware that the installer found when it last looked. */
   machine: BareMachine;
   /** The action that is under way. */
   action: InstallerAction | undefined;
@@ -32,7 +35,7 @@ export class SimulatedInstaller {
   readonly #name: string;
   readonly #world: InstallerWorld;
   readonly #random: Random;
-  #real: BareMachine;
+  #actualHardware: BareMachine;
   #installer = new Installer();
   #boots = 0;
   #token = '';
@@ -41,36 +44,42 @@ export class SimulatedInstaller {
     this.#name = name;
     this.#world = world;
     this.#random = random;
-    this.#real = sampleMachine([], mac);
-    this.machine = this.#real;
+    this.#actualHardware = sampleMachine([], mac);
+    this.machine = this.#actualHardware;
     this.replug();
     this.boot();
-    for (const server of BOOT_SERVERS) this.#talk(server);
+    for (const server of BOOT_SERVERS) this.#keepReporting(server);
   }
 
-  /** Somebody changes the disks beside `A`, and the kernel may find them in another order. */
+  /**
+   * Changes the disks at random. The disk with serial `A` stays, the other disk varies, and the kernel may find them in
+   * a different order.
+   */
   replug(): void {
     const others = [{ serial: 'A' }, { serial: 'B', labels: LABELS }, { serial: 'B', pools: ['zfs:tank'] }];
     const own = { serial: 'A', pools: ['zfs:tank'], labels: this.#random.below(2) === 0 ? LABELS : [] };
     const disks = [own, others[this.#random.below(8)] ?? { serial: 'B' }];
-    this.#real = sampleMachine(this.#random.below(2) === 0 ? disks : disks.reverse(), this.#real.macs[0]);
+    this.#actualHardware = sampleMachine(
+      this.#random.below(2) === 0 ? disks : disks.reverse(),
+      this.#actualHardware.macs[0],
+    );
   }
 
-  /** It starts the installer again, as after a power cut. */
+  /** Starts the installer again with a new key, as after a power cut. */
   boot(): void {
     this.peerId = `key-${this.#name}-${++this.#boots}`;
     this.#installer = new Installer();
     this.action = undefined;
-    this.machine = this.#real;
+    this.machine = this.#actualHardware;
   }
 
-  #talk(server: string): void {
+  #keepReporting(server: string): void {
     this.#world.after(200 + this.#random.below(400), () => {
       const installer = this.#installer;
       this.#world.report(server, this.peerId, { machine: this.machine, wants: installer.wantsOf(server) }, (answer) => {
         if (installer === this.#installer) this.#begin(installer.heard(server, answer));
       });
-      this.#talk(server);
+      this.#keepReporting(server);
     });
   }
 
@@ -87,14 +96,17 @@ export class SimulatedInstaller {
       }
       if (this.isFlaky && this.#random.below(12) === 0) return this.#begin(this.#installer.failed(action, 'I/O error'));
       if (action.type === 'write') this.#token = action.grant.token;
-      if (action.type === 'look') this.machine = this.#real;
+      if (action.type === 'look') this.machine = this.#actualHardware;
       this.#begin(this.#installer.done(action, this.machine));
     });
   }
 
-  /** disko also destroys the pools of its disks, and may format any partition with one of its labels. */
+  /**
+   * Reports the disks that a wipe destroys. Besides the given disks, disko destroys the pools on them, and may format
+   * any partition that has one of its labels.
+   */
   #wipe({ devices, order }: InstallerAction & { type: 'layOut' }): void {
-    const { disks } = this.#real;
+    const { disks } = this.#actualHardware;
     const given = disks.filter(({ name }) => [...devices.values()].includes(name));
     const isHit = (disk: (typeof disks)[number]): boolean =>
       given.some((one) => one === disk || one.pools.some((pool) => disk.pools.includes(pool))) ||

@@ -3,23 +3,26 @@ import { keysWithout, setsKeysAtBoot, type WantedKeys, wantedKeys } from '@n3x/c
 import type { DriverOutcome, DriverVm } from '@n3x/core/ports/driver';
 import type { MicroVm } from './micro-vm.ts';
 
-/** Whether a guest runs an agent. Its name decides. */
+/** Whether a guest runs the guest agent. Those whose name ends with 1 or 3 do not. */
 export function hasAgent(name: string): boolean {
   return !/[13]$/.test(name);
 }
 
-/** Runs the script for the keys. The disk has no record of them, as if an older n3x had booted it. */
+/**
+ * Simulates the script that sets the keys. The guest's disk has no record of the keys that n3x added, as if an older
+ * n3x had booted it.
+ */
 function writeKeys(vm: MicroVm, { keys, removed }: WantedKeys): void {
   vm.authorizedKeys = [...keysWithout(vm.authorizedKeys ?? [], [...removed, ...keys]), ...keys];
 }
 
-/** A new process runs the boot hook. */
+/** Simulates the boot hook of a new process, which sets the keys if the spec asks for that. */
 export function bootWithKeys(vm: MicroVm, wanted: DriverVm): void {
   vm.keys = undefined;
   if (setsKeysAtBoot(wanted.spec)) writeKeys(vm, wantedKeys(wanted));
 }
 
-/** The action `keys`. The agent fails at its first attempt in each process. */
+/** Performs the driver action `keys`. The guest agent fails at its first attempt in each process. */
 export function askForKeys(vm: MicroVm | undefined, wanted: WantedKeys): DriverOutcome {
   if (vm?.process === undefined) return { ok: true };
   const ofAgent = vm.keys === undefined ? 'failed' : 'confirmed';

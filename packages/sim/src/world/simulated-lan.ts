@@ -1,9 +1,9 @@
-/** The home network of a simulated cluster: which machines have a bridge to it, and what its router gives out. */
+/** Simulates the LAN of a cluster: which machines have a bridge to it, and which addresses its router assigns. */
 
 /** The name of the bridge. */
 export const LAN_BRIDGE = 'br0';
 
-/** The bridges of a machine. Those whose name ends with an even digit have none. */
+/** Returns the bridges of a machine. A machine whose name ends with an even digit has none. */
 export function bridgesOf(machine: string): string[] {
   return /[02468]$/.test(machine) ? [] : [LAN_BRIDGE];
 }

@@ -1,6 +1,7 @@
 /**
- * The mirror drivers of all hosts, on models of DRBD and Ceph, and the guests that write to their devices. The engines
- * belong to the machines, so they go on without a daemon. In a third of the runs they have a separate network.
+ * Simulates the mirror drivers of all hosts on models of DRBD and Ceph, and the guests that write to their devices. The
+ * engines belong to the machines, so they keep running without a daemon. In a third of the runs they have a separate
+ * network.
  */
 
 import type { Random } from '@n3x/core/base/random';
@@ -23,15 +24,15 @@ import type { World } from './world.ts';
 /** In ms: time between two polls, and the longest time of an action or a poll. A slow one takes ten times as long. */
 const POLL_MS = 1_000;
 const STEP_MS = 150;
-/** In permille: slow actions and looks, and failing actions. */
+/** In permille: slow actions and polls, and failing actions. */
 const SLOW_PERMILLE = 50;
 const FAIL_PERMILLE = 30;
 
-const ROOM = { path: '/srv', capacityMib: 1_048_576, reserveMib: 0 };
+const POOL_DEFAULTS = { path: '/srv', capacityMib: 1_048_576, reserveMib: 0 };
 /** Each mirrored pool has the name of its engine. */
 const POOLS = [
-  { name: DEFAULT_POOL, ...ROOM },
-  ...mirrorEngineSchema.options.map((mirror) => ({ name: mirror, ...ROOM, mirror })),
+  { name: DEFAULT_POOL, ...POOL_DEFAULTS },
+  ...mirrorEngineSchema.options.map((mirror) => ({ name: mirror, ...POOL_DEFAULTS, mirror })),
 ];
 
 /** One process of a VM on one mirror. */
@@ -43,11 +44,14 @@ export interface Writer {
   readonly engine: MirrorEngine;
   readonly epoch: number;
   /**
-   * `paused`: QEMU has finished all its writes. `frozen`: some may be on their way. `killed`: it has ended, but its writes may
-   * be on their way until the device is closed or used again.
+   * `paused`: QEMU has finished all its writes. `frozen`: some writes may be in flight. `killed`: the process has
+   * ended, but its writes may be in flight until the device is closed or used again.
    */
   state: 'runs' | 'paused' | 'frozen' | 'killed';
-  /** The writes that the engine has completed while it was frozen. It hears of them if it goes on. */
+  /**
+   * The writes that the engine has completed while the process was frozen. The guest sees them acknowledged if it is
+   * thawed.
+   */
   readonly unheard: number[];
   /** Whether its last write is still open. */
   isWaiting?: boolean;
@@ -58,7 +62,7 @@ export interface MirrorObserver {
   opened(writer: Writer): void;
   /** The write with this number has reached a disk. */
   stored(writer: Writer, id: number, isAcknowledged: boolean): void;
-  /** A frozen guest goes on, and sees these writes acknowledged. */
+  /** A frozen guest continues, and sees these writes acknowledged. */
   thawed(writer: Writer, ids: readonly number[]): void;
   /** The device of a process is unmapped by force. No later mapping brings it back. */
   unmapped(writer: Writer): void;
@@ -109,7 +113,7 @@ export class SimulatedMirrors implements WorldObserver, Surroundings {
     };
   }
 
-  /** Lets engines and guests work from now on. */
+  /** Runs one step of the engines and of the guests' writes, and schedules the next step. */
   work(): void {
     for (const engine of Object.values(this.engines)) for (const name of engine.work()) this.#observer.changed(name);
     for (const writer of this.#writers) {
@@ -124,7 +128,7 @@ export class SimulatedMirrors implements WorldObserver, Surroundings {
     this.#world().timeline.after(WORK_MS, () => this.work());
   }
 
-  /** All that a machine has of mirrors. */
+  /** Returns all mirrors that the engines find on a machine. */
   inspect(hostId: number): ObservedMirror[] {
     const found = Object.values(this.engines).flatMap((engine) => engine.inspect(hostId));
     return this.contents.stamped(hostId, found);
@@ -237,20 +241,21 @@ export class SimulatedMirrors implements WorldObserver, Surroundings {
     volumes.mirrors = this.#devices(id);
     const later = (delayMs: number, run: () => void) =>
       timeline.after(delayMs, () => this.#ports.get(id) === port && run());
-    let told = '';
-    let toldMs = 0;
-    // What a poll has found is old when it arrives, but looks and results stay in order.
-    const tell = (...after: LoopInput[]): void => {
+    let lastReport = '';
+    let lastDeliveryMs = 0;
+    // Reports the mirrors if they have changed, followed by `after`. Delivery is delayed, so a report is outdated when
+    // it arrives, but reports and results stay in order.
+    const report = (...after: LoopInput[]): void => {
       const mirrors = volumes.failure === undefined ? this.inspect(id) : [];
       const text = JSON.stringify(mirrors);
       const news =
-        text === told ? [] : [{ type: 'mirrorsObserved', mirrors, storageAddress: `10.77.0.${id}` } as const];
-      told = text;
-      toldMs = Math.max(toldMs, timeline.nowMs + this.#stepMs());
-      for (const input of [...news, ...after]) timeline.at(toldMs, () => deliver(input));
+        text === lastReport ? [] : [{ type: 'mirrorsObserved', mirrors, storageAddress: `10.77.0.${id}` } as const];
+      lastReport = text;
+      lastDeliveryMs = Math.max(lastDeliveryMs, timeline.nowMs + this.#stepMs());
+      for (const input of [...news, ...after]) timeline.at(lastDeliveryMs, () => deliver(input));
     };
     const poll = (): void => {
-      tell();
+      report();
       later(POLL_MS, poll);
     };
     const port: MirrorPort = {
@@ -260,7 +265,7 @@ export class SimulatedMirrors implements WorldObserver, Surroundings {
           const result = fails || volumes.failure !== undefined ? 'failed' : this.#act(id, action);
           const failure = refusal('MirrorFailed', `the simulated ${action.type} failed`);
           if (result === 'waits') later(WORK_MS, attempt);
-          else tell({ type: 'mirrorDone', token, outcome: result === 'done' ? { ok: true } : failure });
+          else report({ type: 'mirrorDone', token, outcome: result === 'done' ? { ok: true } : failure });
         };
         later(this.#stepMs(), attempt);
       },
@@ -274,7 +279,7 @@ export class SimulatedMirrors implements WorldObserver, Surroundings {
     const { engine, name } = action.mirror;
     if (action.type === 'format' && action.from) return this.contents.format(hostId, action, action.from);
     const result = this.engines[engine].act(hostId, action);
-    // What waited for a closed device never reaches it.
+    // Writes that were waiting for a device never reach it once it was closed.
     if (result === 'done' && ['close', 'open', 'remove'].includes(action.type)) {
       this.#dropKilled(hostId, name);
       for (const one of engine === 'rbd' ? this.users(name) : [])

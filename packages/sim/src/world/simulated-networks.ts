@@ -11,10 +11,13 @@ const MAKE_MS: readonly [number, number] = [5, 1_500];
 const REPAIR_MS: readonly [number, number] = [200, 1_000];
 /** How late, in ms, the kernel may remove an address. */
 const LATE_MS = 500;
-/** Of so many attempts one fails, and after so many one somebody removes the links or the tables. */
+/**
+ * One in `FAILS_ONCE_IN` attempts fails. After one in `REMOVED_ONCE_IN` attempts, somebody removes the links or the
+ * tables.
+ */
 const FAILS_ONCE_IN = 8;
 const REMOVED_ONCE_IN = 4;
-/** Time in ms until then. */
+/** Time in ms until that removal. */
 const REMOVED_MS: readonly [number, number] = [3_000, 16_000];
 
 function keyOf({ name, createdIndex }: Pick<ObservedNetwork, 'name' | 'createdIndex'>): string {
@@ -36,10 +39,10 @@ export class SimulatedNetworks {
   /** Every network that has worked since the machine was started. */
   readonly #made = new Set<string>();
   #wanted: HostNetworks | undefined;
-  /** When an order with each pair of name and address was last replaced. */
+  /** When the daemon last wanted each pair of name and address, noted whenever its orders are replaced. */
   readonly #namedUntilMs = new Map<string, number>();
   #observed: ((networks: readonly ObservedNetwork[]) => void) | undefined;
-  /** The next poll of the daemon. It carries out the last order. */
+  /** Identifies the daemon's scheduled poll, which carries out its latest order. Undefined if none is scheduled. */
   #inspect: object | undefined;
 
   readonly #nowMs: () => number;
@@ -76,13 +79,13 @@ export class SimulatedNetworks {
     return this.#tables.find(hasGuest)?.allowed?.some(allows) ?? true;
   }
 
-  /** For how many ms the daemon has wanted that a name does not lead to an address. */
+  /** Returns for how many ms the daemon has wanted `name` not to resolve to `address`. */
   unnamedMs(name: string, address: string): number {
     if (this.#wanted?.names.some((one) => one.name === name && one.addresses.includes(address))) return 0;
     return this.#nowMs() - (this.#namedUntilMs.get(`${name} ${address}`) ?? Number.NEGATIVE_INFINITY);
   }
 
-  /** Somebody removes them, as a switch to another NixOS configuration may. */
+  /** Removes the links or the firewall tables, as a switch to another NixOS configuration may. */
   lose(what: 'links' | 'tables'): void {
     if (what === 'links') this.#links = [];
     else this.#tables = [];
@@ -117,7 +120,7 @@ export class SimulatedNetworks {
     this.#assignAddress(0);
   }
 
-  /** The kernel removes the address in time, or half a second late. */
+  /** Assigns the cluster's address for `forMs`. The kernel then removes it on time, or up to half a second late. */
   #assignAddress(forMs: number): void {
     const holding = ++this.#holding;
     this.#onAddress(forMs > 0);
@@ -143,7 +146,7 @@ export class SimulatedNetworks {
   #make(): void {
     this.#inspect = undefined;
     const { networks = [], lans = [] } = this.#wanted ?? {};
-    // Never twice in a row, so that a repair has a time limit.
+    // An attempt never fails twice in a row, so that a repair has a time limit.
     this.#hasFailed = this.isFlaky && !this.#hasFailed && this.#random.below(FAILS_ONCE_IN) === 0;
     if (!this.#hasFailed) {
       this.#links = networks;
@@ -161,7 +164,7 @@ export class SimulatedNetworks {
         name,
         createdIndex,
         problem: this.hasMade({ name, createdIndex }) ? '' : 'nft: Device or resource busy',
-        // Every guest lies, and never in the same way.
+        // Every guest claims a false address, chosen at random for each report.
         sightings: guests.map(({ tap, mac }) => ({
           tap,
           leased: leaseFor(mac),

@@ -1,7 +1,8 @@
 /**
- * The images and shares of the guests on one host, with a counter in place of data. Like the real one, a runner creates
- * a missing image empty. The real driver also refuses a start if an image has vanished from its host. This one does not, so
- * that every wrong decision shows.
+ * Simulates the places of the guests on one host, with a counter in place of data. A place is a disk image or a share
+ * that a guest's own configuration declares. Like a real runner, a simulated runner creates a missing image empty. The
+ * real driver also refuses a start if an image has vanished from its host. The simulated driver does not, so that every
+ * wrong decision shows.
  */
 import { droppedVolumeProblem } from '@n3x/core/host/vm/data-places';
 import type { DataPlace } from '@n3x/core/model/volume/data-place';
@@ -30,7 +31,7 @@ function volumeAt({ volumes }: Pick<MicroVm, 'volumes'>, path: string): string |
   return volumes?.find(({ declared }) => declared?.path === path)?.uid;
 }
 
-/** The files of guests that are no volumes. */
+/** The places of guests that are plain files and not volumes. */
 export class SimulatedPlaces {
   readonly #machine: PlacesMachine;
   /** Contents by the name of the VM, and by path. */
@@ -46,7 +47,10 @@ export class SimulatedPlaces {
     return files;
   }
 
-  /** What the evaluation of a runner adds to a build, or why it must not replace the `installed` one. */
+  /**
+   * Evaluates a runner. Returns the fields that this adds to a build, or a message that says why the runner must not
+   * replace the `installed` build.
+   */
   evaluate(vm: DriverVm, runner: string, installed?: MicroVm): Partial<MicroVm> | string {
     if (!hasOwnCode(vm.spec) && installed?.evaluated?.disks === undefined) return droppedVolumeProblem(vm) ?? {};
     const { vcpu, memoryMib } = vm.spec;
@@ -63,6 +67,10 @@ export class SimulatedPlaces {
     return problem ?? { evaluated: { ...counted, ...(places && { places }) } };
   }
 
+  /**
+   * Returns a message if the new build gives a mount point a different path, which would leave the guest's existing
+   * file unused.
+   */
   #renameProblem(vm: DriverVm, before: readonly DataPlace[] = [], next: readonly DataPlace[] = []): string | undefined {
     if (vm.restore !== undefined || vm.spec.disposable === true) return undefined;
     const files = this.#filesOf(vm.name);
@@ -72,31 +80,34 @@ export class SimulatedPlaces {
     return renamed && `the build has another path for ${renamed.mountPoint}`;
   }
 
-  /** A guest starts. Files in the way of its volumes are set aside. Returns whether it has a place to write to. */
+  /**
+   * Opens the places of a starting guest. Files at the paths of its volumes are set aside. Returns whether it has a
+   * place to write to.
+   */
   open(vm: MicroVm): boolean {
     for (const { declared } of vm.volumes ?? []) if (declared) this.#filesOf(vm.name).delete(declared.path);
-    this.#tell('found', vm);
+    this.#emitEvent('found', vm);
     this.write(vm);
     return dataPathsIn(vm.bootedRunner).length > 0;
   }
 
-  /** A guest writes to its files. It has just written to its volumes. */
+  /** Simulates a write to each of the guest's plain files. Call it right after the write to its volumes. */
   write(vm: MicroVm): void {
     for (const path of dataPathsIn(vm.bootedRunner)) {
       const files = this.#filesOf(vm.name);
       if (volumeAt(vm, path) === undefined) files.set(path, (files.get(path) ?? 0) + 1);
     }
-    this.#tell('written', vm);
+    this.#emitEvent('written', vm);
   }
 
-  /** n3x lets go of a VM. Its next start has only its files. */
+  /** Hands a VM back to its user. Its next start has only its files, and no volumes. */
   handBack(vm: MicroVm): void {
     if (declaredIn(vm.runner).length === 0) return;
     vm.volumes = [];
-    this.#tell('found', vm);
+    this.#emitEvent('found', vm);
   }
 
-  #tell(type: 'found' | 'written', vm: MicroVm): void {
+  #emitEvent(type: 'found' | 'written', vm: MicroVm): void {
     const { name, epoch, startedGeneration: generation } = vm;
     const places = dataPathsIn(vm.bootedRunner).map((path) => {
       const volume = volumeAt(vm, path);

@@ -1,6 +1,7 @@
 /**
- * Moves between the pools of one host in virtual time. The copy of a running guest's volume follows its writes for as long as
- * that process and the daemon live. Any other copy has the data that the volume had while it was read.
+ * Simulates moves of volumes between the pools of one host. The copy of a running guest's volume mirrors the guest's
+ * writes for as long as the guest's process and the daemon live. Any other copy has the data that the volume had while
+ * it was read.
  */
 import type { VolumeAction, VolumeOutcome } from '@n3x/core/ports/volumes';
 import { refusal } from './driver-failures.ts';
@@ -8,7 +9,10 @@ import { type Copy, type Directory, TORN } from './pool-disk.ts';
 
 type Action<Type extends VolumeAction['type']> = Extract<VolumeAction, { type: Type }>;
 
-/** The steps of a copy. It is never observed with as many parts as a whole one. */
+/**
+ * Number of steps of a copy. This is fewer than the parts of a complete copy, so the copy is never observed as
+ * complete.
+ */
 const PARTS = 3;
 
 /** A copy that the daemon knows. */
@@ -35,7 +39,7 @@ export class SimulatedPoolMoves {
     this.#sessions.clear();
   }
 
-  /** A VM starts with this volume. */
+  /** Called when a VM starts with this volume. Aborts a copy that began without a running guest. */
   opened(uid: string): void {
     if (this.#sessions.get(uid)?.process === undefined) this.abort(uid);
   }
@@ -78,7 +82,7 @@ export class SimulatedPoolMoves {
     return process !== undefined && this.processOf(guest) === process;
   }
 
-  /** Begins a `switch`, and returns its last step. That needs no daemon. */
+  /** Begins a `switch` to the copy, and returns a function that completes it. The completion needs no daemon. */
   switch({ volume, move, guest }: Action<'switch'>): () => VolumeOutcome {
     const { uid } = volume;
     const session = this.#sessions.get(uid);

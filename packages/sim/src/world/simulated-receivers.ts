@@ -1,4 +1,7 @@
-/** The twin of the notify driver, with the servers that get its messages. They refuse some, and lose some answers. */
+/**
+ * Simulates the notify driver and the servers that receive its messages. The servers refuse some messages, and some of
+ * their answers are lost.
+ */
 import type { Random } from '@n3x/core/base/random';
 import type { LoopInput } from '@n3x/core/loop/input';
 import { type NotifyAction, type NotifyPort, SEND_LIMIT_MS } from '@n3x/core/ports/notify';
@@ -8,8 +11,8 @@ import type { World } from './world.ts';
 
 /** The channel whose server never answers. */
 export const SILENT_CHANNEL = 'silent';
-/** Longest time in ms for each way of a request. */
-const WAY_MS = 1_000;
+/** Maximum one-way transit time of a request, in ms. */
+const TRANSIT_MS = 1_000;
 /** Maximum number of failures in a row of the other channels. More would let the back-off outlast a run. */
 const FAILURES_MAX = 2;
 
@@ -18,7 +21,7 @@ export interface Sender {
   readonly host: ObservedHost;
 }
 
-/** Is told what becomes of each message. */
+/** Callbacks that learn the outcome of each message. */
 export interface ReceiverWatch {
   received(sender: Sender, action: NotifyAction): void;
   /** The driver reports a failure, whether the message has arrived or not. */
@@ -64,11 +67,11 @@ export class SimulatedReceivers {
       perform: (token, action) => {
         const { timeline } = this.#world();
         const fate = this.#fate(action.channel);
-        const thereMs = 1 + this.#random.below(WAY_MS);
+        const thereMs = 1 + this.#random.below(TRANSIT_MS);
         if (fate === 'delivered' || fate === 'unanswered') {
           timeline.after(thereMs, () => this.#watch.received(sender, action));
         }
-        timeline.after(fate === 'silent' ? SEND_LIMIT_MS : thereMs + 1 + this.#random.below(WAY_MS), () => {
+        timeline.after(fate === 'silent' ? SEND_LIMIT_MS : thereMs + 1 + this.#random.below(TRANSIT_MS), () => {
           if (fate !== 'delivered') this.#watch.failed(action);
           deliver({ type: 'notifyDone', token, failure: fate === 'delivered' ? undefined : fate });
         });

@@ -1,6 +1,7 @@
 /**
- * The twin of the secret driver. It encrypts nothing: a wrap names its recipient and the sealed text that it opens, and
- * that text stands for the value. Keys survive everything, and values survive the daemon but not a power cut.
+ * Simulates the secret driver. A wrap is a secret's key, encrypted for one recipient. Nothing is encrypted here: a wrap
+ * names its recipient and the sealed text that it opens, and that text stands for the value. Keys survive everything,
+ * and values survive the daemon but not a power cut.
  */
 import type { Random } from '@n3x/core/base/random';
 import type { Reader } from '@n3x/core/machine/secret/readers';
@@ -19,7 +20,7 @@ export const INVALID_RECIPIENT = 'age1'.padEnd(62, 'q');
 /** Longest time in ms of a usual step, and of a slow one. */
 const STEP_MS = 40;
 const SLOW_MS = 2_000;
-/** With faults, one step in so many is slow, and one use of a file in so many fails. */
+/** With faults, one step in `SLOW_ONE_IN` is slow, and one file access in `FAILS_ONE_IN` fails. */
 const SLOW_ONE_IN = 15;
 const FAILS_ONE_IN = 12;
 
@@ -39,7 +40,7 @@ export function fits({ recipient, key }: Wrap, { sealed }: Secret): boolean {
   return key === `${recipient} ${sealed.data}`;
 }
 
-/** Is told of each change, before it happens. */
+/** Callbacks that are called before each change. */
 export interface SecretWatch {
   key?(recipient: string, isHeld: boolean): void;
   file?(before: Secret | undefined, after: Secret | undefined): void;
@@ -54,11 +55,11 @@ export interface SimulatedSecretDriver extends SecretPort {
   removeDisk(vm: string): void;
 }
 
-/** What a daemon forgets when it ends. */
+/** The state that a daemon loses when it ends. */
 interface Daemon {
   readonly tell: (input: SecretInput) => void;
   readonly written: Set<string>;
-  /** The steps of each lane. The first one is in progress. */
+  /** The queued steps of each lane. Steps in one lane run in order, and the first is in progress. */
   readonly lanes: Map<string, (() => void)[]>;
   keys: readonly string[] | undefined;
 }
@@ -151,7 +152,7 @@ export class SimulatedSecrets {
     });
   }
 
-  /** This and the next methods return their failure. */
+  /** Simulates one file access. Like the methods below, it returns a failure message, or undefined on success. */
   #use(what: 'readKeys' | 'writeKeys' | 'memory'): string | undefined {
     const fails = this.broken.has(what) || (this.isFlaky && this.#random.below(FAILS_ONE_IN) === 0);
     return fails ? `simulated failure: ${what}` : undefined;

@@ -1,9 +1,10 @@
 /**
- * The snapshots of one host in virtual time. Every action has several steps. When the daemon ends or the power fails
- * between two of them, a part of a snapshot stays on the disk.
+ * Simulates the snapshots of one host. Every action has several steps. When the daemon ends or the power fails between
+ * two steps, a part of a snapshot stays on the disk.
  *
- * Only the VM that an action names is paused. Any other writer continues, so the volumes may be of different moments.
- * The full copy of a running VM has the data of its end, and fails if the guest ends before that. A view ends with its guest.
+ * Only the VM that an action names is paused. Any other writer continues, so the volumes may be from different moments.
+ * The full copy of a running VM has the data from the end of the copy, and fails if the guest ends before that. A view
+ * is a snapshot that the guest's process serves without a copy, and it ends with that process.
  */
 
 import type { Random } from '@n3x/core/base/random';
@@ -35,7 +36,7 @@ export interface SnapshotMachine {
   wallMs(): number;
   /** Whether the VM with this name has a process. */
   runs(vm: string): boolean;
-  /** The process of a VM, if it makes views. */
+  /** Returns the process of a VM, if that process can serve views. */
   viewer(vm: string): object | undefined;
   /** Asks another host for one volume of a snapshot. */
   read(sourceId: NodeId, part: PartRef, base: PartRef | undefined): Source;
@@ -159,8 +160,8 @@ export class SimulatedSnapshots {
     return DONE;
   }
 
-  /** Why this host cannot take the snapshot now. */
-  #obstacle({ volumes: wanted }: Action<'take'>): VolumeOutcome | undefined {
+  /** Returns why this host cannot take the snapshot now, or undefined if it can. */
+  #takeRefusal({ volumes: wanted }: Action<'take'>): VolumeOutcome | undefined {
     const { volumes, can } = this.#machine;
     for (const { uid, pool, writer, mirror } of wanted) {
       if (mirror !== undefined) {
@@ -181,7 +182,10 @@ export class SimulatedSnapshots {
     return mirror && this.#machine.volumes.mirrors?.data.read(mirror);
   }
 
-  /** The data of a volume at the end of a copy. Without QEMU, a mirror is read bit by bit from `first` on. */
+  /**
+   * Returns the data of a volume at the end of a copy. Without QEMU, a mirror is read gradually, so the result is torn
+   * if its content has changed since `first`.
+   */
   #dataOf({ uid, pool, sizeMib, mirror }: Action<'take'>['volumes'][number], first: number | undefined) {
     const content = this.#onMirror(mirror);
     if (content === undefined) return this.#machine.volumes.image(uid, pool);
@@ -219,7 +223,7 @@ export class SimulatedSnapshots {
       const first = isLiveCopy ? undefined : this.#onMirror(volume.mirror);
       if (vm === undefined || snapshot.volumes.size === 0) {
         yield can === 'copy' ? copyMs : CLONE_MS;
-        const obstacle = this.#interruption(action, work, isLiveCopy) ?? this.#obstacle(action);
+        const obstacle = this.#interruption(action, work, isLiveCopy) ?? this.#takeRefusal(action);
         if (obstacle !== undefined) return obstacle;
         if (this.#isUp(vm)) consistency = whileUp;
       }
@@ -232,7 +236,7 @@ export class SimulatedSnapshots {
   }
 
   *#view(action: Action<'take'>, isAlive: () => boolean): Steps {
-    const obstacle = this.#obstacle(action);
+    const obstacle = this.#takeRefusal(action);
     if (obstacle !== undefined) return obstacle;
     const snapshot = this.#begin(action.id);
     for (const volume of action.volumes) {

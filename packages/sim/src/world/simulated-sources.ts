@@ -1,6 +1,6 @@
 /**
- * The sources of guests on one host. Each host is configured with its own references, and every look at a reference
- * finds a new version. So two builds are equal only if the cluster has made them so.
+ * Simulates the Nix sources of guests on one host. Each host is configured with its own references, and every lookup of
+ * a reference finds a new version. Two builds are therefore equal only if the cluster has pinned their sources.
  */
 import { SOURCES_SINCE } from '@n3x/core/machine/cluster/sources';
 import type { SourceRefs } from '@n3x/core/model/cluster/sources';
@@ -21,7 +21,7 @@ export class SimulatedSources {
   readonly #refs: SourceRefs;
   /** The pins of builds, by uid and generation. */
   readonly #built = new Map<string, Pin[]>();
-  #looks = 0;
+  #lookups = 0;
 
   constructor(time: DriverTime, host: string) {
     this.#time = time;
@@ -34,9 +34,12 @@ export class SimulatedSources {
     return facts.commandFormats[1] < SOURCES_SINCE ? facts : { ...facts, sources: this.#refs };
   }
 
-  /** Like the driver's own `attach`. */
+  /** Attaches a daemon to `driver`, and adds sources to its builds and reports. */
   attach(driver: SimulatedDriver, listener: DriverListener): DriverPort {
-    const port = driver.attach({ ...listener, observed: (vms) => listener.observed(vms.map((vm) => this.#with(vm))) });
+    const port = driver.attach({
+      ...listener,
+      observed: (vms) => listener.observed(vms.map((vm) => this.#withPins(vm))),
+    });
     const perform: DriverPort['perform'] = (token, action) => {
       if (action.type === 'build') {
         const found = action.needs?.map((need) => this.#find(need)) ?? this.#pinsOf(action.vm);
@@ -58,10 +61,10 @@ export class SimulatedSources {
 
   #find(need: Need): Pin {
     const ref = need.role === undefined ? (need.ref ?? '') : this.#refs[need.role];
-    return { ...need, ref, stored: `path:/nix/store/${this.#host}-${this.#looks++}` };
+    return { ...need, ref, stored: `path:/nix/store/${this.#host}-${this.#lookups++}` };
   }
 
-  #with(vm: ObservedVm): ObservedVm {
+  #withPins(vm: ObservedVm): ObservedVm {
     const pins = this.#built.get(`${vm.managed?.uid}/${vm.managed?.builtGeneration}`);
     return pins === undefined ? vm : { ...vm, built: { runner: vm.currentRunner?.slice(0, 512) ?? '', pins } };
   }

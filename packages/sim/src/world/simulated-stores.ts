@@ -1,6 +1,7 @@
 /**
- * The Nix stores of all machines. Each has runners, roots and a garbage collector, and some have little space. They sit
- * between a loop and its driver: a build looks into the store, then asks other hosts, and only then builds.
+ * Simulates the Nix stores of all machines. Each has runners, roots and a garbage collector, and some have little
+ * space. A store sits between a host's loop and its driver: a build checks the store, then asks other hosts, and only
+ * then builds.
  */
 import type { Random } from '@n3x/core/base/random';
 import type { LoopInput } from '@n3x/core/loop/input';
@@ -18,7 +19,7 @@ const COLLECT_MS = 1_500;
 /** Longest time in ms for a copy, and the time after which a silent peer is given up. */
 const COPY_MS = 600;
 const SILENCE_MS = 5_000;
-/** Longest time in ms between the order to build and the poll into the store. */
+/** Maximum time in ms between the order to build and the check of the store. */
 const POLL_MS = 1_500;
 
 /** The store of one machine. It outlasts daemons and power cuts. */
@@ -80,6 +81,7 @@ export class SimulatedStores {
     };
   }
 
+  /** Adds the VM's runner to the host's store, and reports it as built. */
   #built(host: ObservedHost, vm: ObservedVm): ObservedVm {
     if (vm.currentRunner === undefined) return vm;
     this.of(host).paths.add(vm.currentRunner);
@@ -142,9 +144,9 @@ export class SimulatedStores {
     const store = this.of(host);
     const { timeline } = this.#world();
     const running = new Set<number>();
-    const tell = (): void =>
+    const report = (): void =>
       deliver({ type: 'standbyObserved', held: [...store.held].map(([name, runner]) => ({ name, runner })) });
-    timeline.after(0, tell);
+    timeline.after(0, report);
     return {
       perform: (token, action) => {
         const { loop } = host;
@@ -154,7 +156,7 @@ export class SimulatedStores {
           if (host.loop !== loop || !running.delete(token)) return;
           if (action.type === 'release') store.held.delete(action.name);
           const outcome: DriverOutcome = action.type === 'hold' ? this.#hold(host, action, hangs) : { ok: true };
-          if (outcome.ok) tell();
+          if (outcome.ok) report();
           deliver({ type: 'standbyDone', token, outcome });
         });
       },

@@ -1,4 +1,7 @@
-/** The NixOS system inside a simulated guest, and the switches that change it. A guest's part goes on without a daemon. */
+/**
+ * Simulates the NixOS system inside a guest, and the switches that change it without a reboot. The guest's side of a
+ * switch continues without a daemon.
+ */
 import type { Random } from '@n3x/core/base/random';
 import type { DriverOutcome } from '@n3x/core/ports/driver';
 import type { ObservedSwitch, SwitchAction, SwitchTimes } from '@n3x/core/ports/switch';
@@ -10,7 +13,10 @@ import type { World } from './world.ts';
 const SEND_MS = 800;
 const ACTIVATE_MS = 1_500;
 const ANSWER_MS = 300;
-/** The agent of a guest whose name ends with 0 or 2 takes only one in so many confirmations, as during a snapshot. */
+/**
+ * The guest agent of a guest whose name ends with 0 or 2 is mostly busy, as during a snapshot. It accepts only one in
+ * this many confirmations.
+ */
 const BUSY_ODDS = 20;
 
 /** Whether two runners differ only in their system. Their names end with `/VCPU/REBUILDS/KIND`. */
@@ -25,14 +31,17 @@ export class SimulatedSwitches {
   readonly #random: Random;
   readonly #onPhase: (host: SimulatedHost, vm: MicroVm) => void;
 
-  /** `onPhase` is told each phase that a daemon learns of. */
+  /** `onPhase` is called for each phase that a daemon learns of. */
   constructor(world: () => World, random: Random, onPhase: (host: SimulatedHost, vm: MicroVm) => void) {
     this.#world = world;
     this.#random = random;
     this.#onPhase = onPhase;
   }
 
-  /** A daemon starts. It has only the records, and must ask the guests. */
+  /**
+   * Called when a daemon starts. The daemon has only the records of unfinished switches, and must ask the guests for
+   * their phase.
+   */
   attach(host: SimulatedHost): void {
     host.driver.switches = (vm, action) => this.#perform(host, vm, action);
     for (const vm of host.driver.vms.values()) {
@@ -66,7 +75,10 @@ export class SimulatedSwitches {
     return { ok: true };
   }
 
-  /** Runs `work` a little later, if the same daemon still follows the same switch. It waits for a guest that stands still. */
+  /**
+   * Runs `work` a little later, if the same daemon still follows the same switch. It waits while the daemon is stalled,
+   * or the guest is frozen or paused.
+   */
   #asDaemon(host: SimulatedHost, vm: MicroVm, mostMs: number, work: (last: ObservedSwitch) => void): void {
     const { loop } = host;
     const { process, lastSwitch: asked } = vm;
@@ -89,7 +101,7 @@ export class SimulatedSwitches {
     });
   }
 
-  #show(host: SimulatedHost, vm: MicroVm, next: ObservedSwitch): void {
+  #reportPhase(host: SimulatedHost, vm: MicroVm, next: ObservedSwitch): void {
     if (next.phase === vm.lastSwitch?.phase) return;
     vm.lastSwitch = next;
     host.driver.processes.tell();
@@ -99,7 +111,7 @@ export class SimulatedSwitches {
   #begin(host: SimulatedHost, vm: MicroVm, last: ObservedSwitch, times: SwitchTimes): void {
     const { runner } = last;
     if (!maySwitch(vm.bootedRunner, runner)) {
-      this.#show(host, vm, { ...last, phase: 'refused', problem: 'its kernel has changed' });
+      this.#reportPhase(host, vm, { ...last, phase: 'refused', problem: 'its kernel has changed' });
       return;
     }
     const guest = guestSystemOf(vm);
@@ -119,7 +131,7 @@ export class SimulatedSwitches {
       guest.runner = guest.good;
     });
     this.#pollSwitch(host, vm);
-    this.#show(host, vm, { ...last, phase: 'activating', sinceMs: host.clock.nowMs });
+    this.#reportPhase(host, vm, { ...last, phase: 'activating', sinceMs: host.clock.nowMs });
   }
 
   #pollSwitch(host: SimulatedHost, vm: MicroVm): void {
@@ -134,7 +146,7 @@ export class SimulatedSwitches {
       }
       const units = { failed: failedUnitsIn(vm.name, runner), failedBefore: failedUnitsIn(vm.name, good) };
       if (trial.phase === 'activating' || trial.phase === 'trial') this.#pollSwitch(host, vm);
-      this.#show(host, vm, {
+      this.#reportPhase(host, vm, {
         ...last,
         phase: trial.phase,
         ...(trial.phase === 'trial' && { units, sinceMs: host.clock.nowMs }),

@@ -1,9 +1,9 @@
 /**
- * The NixOS system of one machine in virtual time: systems to build, a boot default, and the record of a change with its
- * timer. All of it belongs to the machine, so a change ends also when no daemon runs.
+ * Simulates the NixOS system of one machine: systems to build, a boot default, and the record of a change with its
+ * rollback timer. All of it belongs to the machine, so a change also ends when no daemon runs.
  *
- * New configurations misbehave in many ways. Each way belongs to a configuration and a host, so it stays the same when
- * it is tried again.
+ * New configurations can have many kinds of defect. A defect depends only on the configuration and the host, so a retry
+ * fails in the same way.
  */
 import type { Random } from '@n3x/core/base/random';
 import type { RolloutMode } from '@n3x/core/model/rollout/rollout-host';
@@ -22,13 +22,13 @@ import type {
 import type { HostClock } from './clock.ts';
 import { SimulatedHooks } from './simulated-hooks.ts';
 
-/** What a new configuration does to its host. */
-const MISDEEDS = ['build-fails', 'fails', 'hangs', 'no-network', 'no-daemon', 'ill', 'no-boot'] as const;
-type Misdeed = (typeof MISDEEDS)[number];
+/** The defects that a new configuration can have on a host. */
+const DEFECTS = ['build-fails', 'fails', 'hangs', 'no-network', 'no-daemon', 'ill', 'no-boot'] as const;
+type Defect = (typeof DEFECTS)[number];
 
-/** How the names of flakes with a new kernel begin. These pass all checks, but with `noGuests` no guest gets ready. */
+/** Name prefixes of flakes with a new kernel. These pass all checks, but with `noGuests` no guest gets ready. */
 export const KERNELS = { good: 'kernel', noGuests: 'kernel-no-guests' } as const;
-/** How the names of flakes begin that work on every host, without a reboot. */
+/** The name prefix of flakes that work on every host, without a reboot. */
 export const SOUND = 'sound';
 
 /** In ms: finding a revision, building, activating, and checking during and after a change. */
@@ -43,21 +43,21 @@ const HOOKS_PER_FAILURE = 6;
 /** How many of ten configurations misbehave on a host, and how many need a reboot. */
 const BAD = 3;
 const REBOOTS = 3;
-/** The branch of each flake gets a new revision so often, in ms. */
+/** Time in ms between two revisions of a flake's branch. */
 const REVISION_MS = 7_000;
-/** So many revisions there are. Then the first one comes again, so that hosts meet systems that they know. */
+/** Number of revisions. They repeat in a cycle, so that hosts meet systems that they already know. */
 const REVISIONS = 3;
 /** Time between two polls of the timer, in ms of the host's clock. */
 const POLL_MS = 200;
 
-/** The record on the machine's disk. */
+/** The record of a system change on the machine's disk. */
 interface Record {
   readonly change: SystemChange;
   decision: 'open' | 'keep' | 'back';
   activated?: PartOutcome;
   message: string;
   interrupted?: Interruption;
-  /** Whether observers know that it is over. */
+  /** Whether observers have been told that the change is over. */
   isToldOver?: true;
 }
 
@@ -101,17 +101,17 @@ export class SimulatedSystem {
   #handlers: SystemHandlers | undefined;
   /** Ends the activation that hangs. */
   #hung: (() => void) | undefined;
-  /** Increases with each boot, which ends everything under way. */
+  /** Increases with each boot, which cancels all work in progress. */
   #boot = 0;
-  /** Increases with each activation, way back or commit. Only the last one takes effect. */
+  /** Increases with each activation, rollback or boot. Only the last of them takes effect. */
   #switch = 0;
-  /** If it is set, every new configuration works, and needs this way. */
+  /** If set, every new configuration works, and needs this mode of activation. */
   sureWay: RolloutMode | undefined;
   /** Whether the garbage collector takes each system as soon as it has no root. */
   collectsGarbage = false;
   /** Whether builds can fetch their flake. */
   canFetch: () => boolean = () => true;
-  /** The roots of the last build, and of the way back. */
+  /** The garbage collector's roots: the result of the last build, and the system to roll back to. */
   #result: string | undefined;
   #wayBack: string | undefined;
   readonly hooks = new SimulatedHooks();
@@ -160,12 +160,12 @@ export class SimulatedSystem {
     this.#built = undefined;
     this.#locked = undefined;
     // The daemon is still being set up.
-    this.#time.after(0, () => this.#tell());
+    this.#time.after(0, () => this.#report());
     // Builds are short here, so they are just left to end.
     return { perform: (token, action) => this.#perform(handlers, token, action), cancel: () => undefined };
   }
 
-  /** The daemon ends. Checks are its own work, and end with it. */
+  /** Called when the daemon ends. Checks run in the daemon, so they end with it. */
   detach(): void {
     this.#handlers = undefined;
     this.hooks.detach();
@@ -181,16 +181,16 @@ export class SimulatedSystem {
     const once = this.#once;
     this.#once = undefined;
     const record = this.#record;
-    const boots = once !== undefined && this.#misdeed(once) !== 'no-boot';
+    const boots = once !== undefined && this.#defectOf(once) !== 'no-boot';
     this.#enter(boots ? once : this.#next);
     if (record?.decision === 'open' && record.change.way === 'reboot' && once !== undefined) {
       record.activated = boots ? { ok: true, message: '' } : { ok: false, message: 'the new system did not boot' };
       // The new system brings its own guard.
       if (boots) this.#arm(record.change);
     }
-    if (record?.decision !== 'back') this.#tell();
-    // The decision came when the reboot was under way. As in change.sh, the guard of the new system carries it out.
-    else if (boots) this.#goBack(record, { reason: record.message }, () => undefined);
+    if (record?.decision !== 'back') this.#report();
+    // The rollback was decided during the reboot. As in change.sh, the guard of the new system carries it out.
+    else if (boots) this.#rollBack(record, { reason: record.message }, () => undefined);
     else this.#settle(record);
   }
 
@@ -199,34 +199,37 @@ export class SimulatedSystem {
     return `/nix/store/${digits.toString(32).padStart(32, '0')}-nixos-system-${this.#name}-${flake}`;
   }
 
-  /** The reference with a revision. If it names none, this machine looks up the present revision of its branch. */
+  /**
+   * Returns the flake reference with a revision. If it names none, this machine looks up the current revision of its
+   * branch.
+   */
   #revisionOf(flake: string): string {
     return flake.includes('.') ? flake : `${flake}.${Math.floor(this.#clock.wallMs / REVISION_MS) % REVISIONS}`;
   }
 
-  /** Draws that depend only on the configuration and the host. */
-  #of(path: string): Random {
+  /** Returns a generator that depends only on the configuration and the host. */
+  #randomFor(path: string): Random {
     return this.#random.fork(path);
   }
 
-  #misdeed(path: string): Misdeed | undefined {
+  #defectOf(path: string): Defect | undefined {
     if (path.includes(KERNELS.good) || path.includes(SOUND)) return undefined;
-    const random = this.#of(path);
+    const random = this.#randomFor(path);
     if (this.sureWay !== undefined || path.endsWith('-first') || random.below(10) >= BAD) return undefined;
-    return MISDEEDS[random.below(MISDEEDS.length)];
+    return DEFECTS[random.below(DEFECTS.length)];
   }
 
-  #wayTo(path: string): RolloutMode {
+  #rolloutModeOf(path: string): RolloutMode {
     if (path.includes(KERNELS.good)) return 'reboot';
     if (path.includes(SOUND)) return 'live';
-    return this.sureWay ?? (this.#of(`${path}/way`).below(10) < REBOOTS ? 'reboot' : 'live');
+    return this.sureWay ?? (this.#randomFor(`${path}/way`).below(10) < REBOOTS ? 'reboot' : 'live');
   }
 
   #perform(handlers: SystemHandlers, token: number, action: SystemAction): void {
     const boot = this.#boot;
     const done = (outcome: SystemOutcome = { ok: true }): void => {
       if (this.#handlers !== handlers || boot !== this.#boot) return;
-      this.#tell();
+      this.#report();
       handlers.done(token, outcome);
     };
     const later = ([from, to]: readonly [number, number], run: () => void): void => {
@@ -265,7 +268,7 @@ export class SimulatedSystem {
         return;
       case 'check':
         later(CHECK_MS, () => {
-          const isIll = this.#misdeed(this.#running) === 'ill';
+          const isIll = this.#defectOf(this.#running) === 'ill';
           if (this.#handlers === handlers && this.#record?.change.token === action.change.token) {
             this.#checked = isIll ? { ok: false, message: 'a check failed' } : { ok: true, message: '' };
           }
@@ -286,7 +289,7 @@ export class SimulatedSystem {
         this.#commit(action.token, later, done);
         return;
       case 'back':
-        if (this.#record?.change.token === action.token) this.#goBack(this.#record, action, done);
+        if (this.#record?.change.token === action.token) this.#rollBack(this.#record, action, done);
         else done();
         return;
       case 'hook':
@@ -328,9 +331,14 @@ export class SimulatedSystem {
     if (spec.action === 'reboot') return { createdIndex, to: this.#next, way: 'reboot', message: '' };
     if (!this.canFetch()) return { createdIndex, to: null, way: 'live', message: 'no server', retriable: true };
     const to = this.#path(this.#revisionOf(spec.flake ?? '').slice('sim:'.length));
-    if (this.#misdeed(to) === 'build-fails')
+    if (this.#defectOf(to) === 'build-fails')
       return { createdIndex, to: null, way: 'live', message: 'it does not build' };
-    return { createdIndex, to, way: to === this.#running ? 'live' : this.#wayTo(to), message: 'other packages' };
+    return {
+      createdIndex,
+      to,
+      way: to === this.#running ? 'live' : this.#rolloutModeOf(to),
+      message: 'other packages',
+    };
   }
 
   #activate(change: SystemChange, later: Later, done: () => void): void {
@@ -346,7 +354,7 @@ export class SimulatedSystem {
       return;
     }
     const turn = ++this.#switch;
-    const misdeed = this.#misdeed(change.to);
+    const misdeed = this.#defectOf(change.to);
     if (misdeed === 'hangs') {
       this.#hung = done;
       return;
@@ -381,8 +389,8 @@ export class SimulatedSystem {
     });
   }
 
-  /** The way back, also without a daemon. */
-  #goBack(record: Record, { reason, interrupted }: Why, done: () => void): void {
+  /** Rolls back to the previous system, unless the change was already kept. This needs no daemon. */
+  #rollBack(record: Record, { reason, interrupted }: Why, done: () => void): void {
     if (record.decision === 'keep') {
       done();
       return;
@@ -405,17 +413,17 @@ export class SimulatedSystem {
     });
   }
 
-  /** The machine runs its previous system again. */
+  /** Completes a rollback: makes the previous system the boot default again, and clears the timer. */
   #settle(record: Record): void {
     this.#next = record.change.from;
     this.#timerMs = undefined;
-    this.#tell();
+    this.#report();
   }
 
-  /** Runs a system, with its misdeeds. */
+  /** Makes `path` the running system, and applies the effects of its defect, if any. */
   #enter(path: string): void {
     this.#running = path;
-    const misdeed = this.#misdeed(path);
+    const misdeed = this.#defectOf(path);
     this.#effects.driver.bootsGuests = !path.includes(KERNELS.noGuests);
     this.#effects.network(misdeed !== 'no-network');
     this.#effects.daemon(misdeed !== 'no-daemon');
@@ -432,11 +440,11 @@ export class SimulatedSystem {
     if (leftMs > 0) {
       this.#time.after(this.#clock.trueMs(Math.min(leftMs, POLL_MS)), () => this.#inspect(timerMs, boot));
     } else if (this.#record?.decision === 'open') {
-      this.#goBack(this.#record, { reason: 'the change was not complete in time' }, () => undefined);
+      this.#rollBack(this.#record, { reason: 'the change was not complete in time' }, () => undefined);
     }
   }
 
-  #tell(): void {
+  #report(): void {
     const { change } = this;
     const record = this.#record;
     if (change?.isOver === true && record !== undefined && record.isToldOver !== true) {

@@ -1,6 +1,8 @@
 /**
- * Live migrations between simulated machines, with the traps of the real QEMU. A source that misses the last answer goes on by
- * itself. A receiver without `-S` executes as soon as it has everything. And `cont` works on a source that has sent it all.
+ * Simulates live migrations between machines, with the pitfalls of the real QEMU:
+ * - A source that misses the last answer resumes its guest by itself.
+ * - A receiver without `-S` executes as soon as it has everything.
+ * - `cont` works on a source that has already sent everything.
  */
 
 import type { Random } from '@n3x/core/base/random';
@@ -14,12 +16,14 @@ import type { SimulatedHost } from './simulated-host.ts';
 import { COPY_PARTS } from './simulated-volumes.ts';
 import type { World } from './world.ts';
 
-/** The stages of a transfer, in their order. */
+/**
+ * The stages of a transfer, in their order. At `letGo` the source reports that it has released the guest. At `whole`
+ * the target reports that it has everything.
+ */
 export const STAGES = ['waiting', 'disks', 'memory', 'switchover', 'completed', 'letGo', 'whole'] as const;
-/** One of them. */
 export type Stage = (typeof STAGES)[number];
 
-/** Maximum time in ms for a stage, and the silence that ends a transfer. */
+/** In ms: the maximum time for a stage, and the silence of the other side after which a transfer is given up. */
 const STAGE_MS = 400;
 const SILENCE_MS = 2_000;
 /** Time in ms that one side waits for the other to begin. */
@@ -43,7 +47,7 @@ interface Receiver extends Side {
   hasWoken: boolean;
 }
 
-/** What the transfers tell. */
+/** Callbacks for the events of transfers. */
 export interface TransferEvents {
   staged(stage: Stage, source: Side, target: Side): void;
   /** A receiver has got the memory that its source has now. */
@@ -67,7 +71,9 @@ export class SimulatedTransfers {
     this.#events = events;
   }
 
-  /** A daemon starts. It knows nothing of earlier transfers but their notes. */
+  /**
+   * Called when a daemon starts. It has only the records of earlier transfers, and marks the unfinished ones as broken.
+   */
   attach(host: SimulatedHost): void {
     for (const vm of host.driver.vms.values()) {
       if (vm.transfer && isUnderWay(vm.transfer))
@@ -96,12 +102,12 @@ export class SimulatedTransfers {
     return { host, vm, move, process: vm.process, loop: host.loop, heardAtMs: this.#world().timeline.nowMs + BEGIN_MS };
   }
 
-  #tell({ host, vm, move }: Side, news: Partial<Transfer>): void {
+  #report({ host, vm, move }: Side, news: Partial<Transfer>): void {
     if (vm.transfer?.move === move) vm.transfer = { ...vm.transfer, ...news };
     host.driver.processes.tell();
   }
 
-  /** Whether its daemon still works on it. */
+  /** Whether the daemon that began this side of the transfer still works on it. */
   #isOpen({ host, vm, loop, move, process }: Side): boolean {
     const phase = vm.transfer?.move === move ? vm.transfer.phase : undefined;
     return (
@@ -109,7 +115,10 @@ export class SimulatedTransfers {
     );
   }
 
-  /** Calls `step` again and again, but not during a stall of its daemon. It gets whether the other side is too silent. */
+  /**
+   * Calls `step` repeatedly while the transfer lasts, but not while the side's daemon is stalled. `isSilent` says
+   * whether the other side has been silent for too long.
+   */
   #repeat(side: Side, step: (isSilent: boolean) => void): void {
     const { timeline } = this.#world();
     timeline.after(1 + this.#random.below(STAGE_MS), () => {
@@ -133,7 +142,7 @@ export class SimulatedTransfers {
     host.volumes.open([], epoch);
     const giveUp = (): void => {
       host.driver.processes.kill(vm);
-      this.#tell(receiver, { phase: 'broken', problem: 'the receiver has given up' });
+      this.#report(receiver, { phase: 'broken', problem: 'the receiver has given up' });
     };
     if (!hasPool) giveUp();
     this.#repeat(receiver, (isSilent) => isSilent && giveUp());
@@ -167,10 +176,10 @@ export class SimulatedTransfers {
   #enter(stage: Stage, source: Side, target: Receiver): void {
     const { host, vm } = source;
     if (stage === 'disks' || stage === 'memory')
-      this.#tell(source, { progress: { part: stage, doneMib: 1, totalMib: 2 } });
+      this.#report(source, { progress: { part: stage, doneMib: 1, totalMib: 2 } });
     if (stage === 'switchover') host.driver.processes.pause(vm, true);
-    if (stage === 'letGo') this.#tell(source, { phase: 'letGo', sinceMs: host.clock.nowMs });
-    if (stage === 'whole') this.#tell(target, { phase: 'whole' });
+    if (stage === 'letGo') this.#report(source, { phase: 'letGo', sinceMs: host.clock.nowMs });
+    if (stage === 'whole') this.#report(target, { phase: 'whole' });
     if (stage !== 'completed') return;
     for (const { uid } of target.start.vm.volumes ?? []) {
       const copy = target.host.volumes.disk.copies.get(uid);
@@ -178,14 +187,15 @@ export class SimulatedTransfers {
     }
     target.vm.guestSystem = vm.guestSystem && { ...vm.guestSystem };
     this.#events?.copied(source, target);
-    this.#tell(target, { progress: { part: 'memory', doneMib: 2, totalMib: 2 } });
+    this.#report(target, { progress: { part: 'memory', doneMib: 2, totalMib: 2 } });
     if (!startArguments({ processor: '' }, true).includes('-S')) this.cont(target.host, target.vm);
     if (this.isFlaky && this.#random.below(8) === 0) this.#takeBack(source);
   }
 
+  /** Aborts the transfer, and resumes the guest on the source. */
   #takeBack(source: Side): void {
     this.cont(source.host, source.vm);
-    this.#tell(source, { phase: 'broken', problem: 'the sender has given up' });
+    this.#report(source, { phase: 'broken', problem: 'the sender has given up' });
   }
 
   #resume(

@@ -1,8 +1,9 @@
 /**
- * The volumes of one host in virtual time: images with a stamp. Instead of data they have a counter, which every writer
- * increases. They outlive the daemon and power cuts. After a power cut, the disk with the volumes may be mounted only
- * after the daemon has started. Until then, an empty directory is in its place. A pool may also break at any time.
- * Then the daemon finds nothing in it, while guests go on with the images that they have open.
+ * Simulates the volumes of one host. Each volume is an image, stamped with the epoch that last opened it. Instead of
+ * data it has a counter, which every writer increases. Volumes outlive the daemon and power cuts. After a power cut,
+ * the disk with the volumes may be mounted only after the daemon has started. Until then, an empty directory is in its
+ * place. A pool may also break at any time. The daemon then finds nothing in it, while guests keep using the images
+ * that they have open.
  *
  * A copy is read in parts from a reachable source, each part in its current state. Parts from an earlier attempt are
  * compared. If parts differ, the copy is torn: its content never existed.
@@ -46,7 +47,7 @@ export interface VolumeListener {
   done(token: number, outcome: VolumeOutcome): void;
 }
 
-/** Asks the host with this id. */
+/** Reads a volume from the host `sourceId`. */
 export type ReadSource = (sourceId: NodeId, uid: string, move: number, base: PartRef | undefined) => Source;
 
 type Transfer = Extract<VolumeAction, { type: 'adopt' | 'release' }>;
@@ -88,7 +89,7 @@ export class SimulatedVolumes {
   tenant: Tenant = NOBODY;
   /** Set on a machine with mirrored pools. They are on the same disk. */
   mirrors: MirrorDevices | undefined;
-  /** The images and shares of guests that are no volumes. */
+  /** The images and shares of guests that are plain files and not volumes. */
   places: SimulatedPlaces | undefined;
   readonly poolMoves = new SimulatedPoolMoves(this.#disk);
   /** Another pool on the same disk. After a power cut, it may come up later than the first. */
@@ -96,7 +97,7 @@ export class SimulatedVolumes {
   #isSecondLate = false;
   /** Whether actions fail now and then. */
   isFlaky = true;
-  /** Whether the disk has no room. */
+  /** Whether the disk is full. */
   isFull: () => boolean = () => false;
   /** Called when the disk appears. */
   onMount: () => void = () => undefined;
@@ -127,7 +128,7 @@ export class SimulatedVolumes {
     if (this.#isSecondLate) {
       this.#time.after(this.#between(MOUNT_MS), () => {
         this.#isSecondLate &&= incarnation !== this.#incarnation;
-        this.#tell();
+        this.#report();
       });
     }
     return {
@@ -173,12 +174,12 @@ export class SimulatedVolumes {
     return this.#disk;
   }
 
-  /** What the daemon finds in the place of its pools. */
+  /** What the daemon finds at the path of its pools. It is empty while the pool is broken. */
   get visible(): Directory {
     return this.#breaks > 0 ? new Directory() : this.#mounted;
   }
 
-  /** What a runner finds there. */
+  /** What a VM's runner finds at that path, even while the pool is broken. */
   get #mounted(): Directory {
     return this.#isMounted ? this.#disk : this.#beneath;
   }
@@ -197,19 +198,22 @@ export class SimulatedVolumes {
     };
   }
 
-  /** Whether the next write finds no room. That also happens by chance. */
+  /** Whether the next write fails for lack of space. That also happens at random. */
   lacksRoom(): boolean {
     return this.isFull() || (this.isFlaky && this.#random.below(1_000) < FAIL_PERMILLE);
   }
 
-  /** The image or copy of another member with the same uid as one of this member. */
+  /**
+   * Finds an image or copy with this uid that another member left, and tells the observers that this member has touched
+   * it.
+   */
   #other<T extends Image | Copy>(uid: string, others: readonly T[]): T | undefined {
     const found = others.find((one) => one.uid === uid);
     if (found !== undefined) this.tenant.touched(`volume ${uid}`, found.mark);
     return found;
   }
 
-  /** What another host gets of the volume with this uid, or of one in a snapshot. */
+  /** Returns what another host receives when it reads the volume with this uid, or a volume in a snapshot. */
   send(what: string | PartRef, base: PartRef | undefined): Source {
     const { visible } = this;
     const image = typeof what === 'string' ? visible.images.get(what) : visible.partOrView(what);
@@ -218,7 +222,7 @@ export class SimulatedVolumes {
     return { epoch: 0, ...image, base: base && visible.base(base)?.content };
   }
 
-  /** The current state of a volume. With `pool`, that of its image there. */
+  /** Returns the current image of a volume. With `pool`, returns its image in that pool. */
   image(uid: string, pool?: string): Readonly<Image> | undefined {
     return pool === undefined ? this.visible.images.get(uid) : this.visible.imageIn(uid, pool);
   }
@@ -239,7 +243,7 @@ export class SimulatedVolumes {
       this.poolMoves.opened(uid);
       this.#onData(uid, 'found', image.content);
     }
-    this.#tell();
+    this.#report();
   }
 
   /** The content of a volume for a guest that has it open. */
@@ -257,7 +261,10 @@ export class SimulatedVolumes {
     }
   }
 
-  /** Creates volumes with data from outside, all or none. Existing ones stay as they are. Mirrors must have the data. */
+  /**
+   * Creates volumes with data from outside, all or none. Existing volumes stay as they are. For a mirror, the caller
+   * must already have written the data.
+   */
   fill(volumes: readonly FilledVolume[], contents: readonly number[]): VolumeOutcome {
     if (this.failure !== undefined) return this.failure;
     if (this.lacksRoom()) return NO_ROOM;
@@ -268,15 +275,15 @@ export class SimulatedVolumes {
       else this.#disk.images.set(uid, { mark: this.tenant.mark, uid, pool, epoch: 0, content, sizeMib });
       this.#onData(uid, 'filled', content);
     }
-    // Another driver has made them, so the loop may hear of its end first.
-    this.#time.after(this.#between(ACTION_MS), () => this.#tell());
+    // The backup driver has created the volumes, so the loop may learn that its action has ended before it sees them.
+    this.#time.after(this.#between(ACTION_MS), () => this.#report());
     return { ok: true };
   }
 
   #mount(): void {
     this.#isMounted = true;
     this.#beneath.clear();
-    this.#tell();
+    this.#report();
     this.onMount();
   }
 
@@ -286,11 +293,11 @@ export class SimulatedVolumes {
 
   #inspect(incarnation: number): void {
     if (incarnation !== this.#incarnation) return;
-    this.#tell();
+    this.#report();
     this.#time.after(POLL_MS, () => this.#inspect(incarnation));
   }
 
-  #tell(): void {
+  #report(): void {
     const { images, twins, copies, others } = this.visible;
     const isSeen = ({ pool }: Image): boolean => this.#failureOf(pool) === undefined || !this.#isSecondLate;
     const failed = [DEFAULT_POOL, ...(this.secondPool === undefined ? [] : [this.secondPool])].flatMap((pool) => {
@@ -346,7 +353,7 @@ export class SimulatedVolumes {
       if (power !== this.#power) return;
       const fails = this.isFlaky && this.#random.below(1_000) < FAIL_PERMILLE;
       const outcome = fails ? NO_ROOM : (this.#failureOf(action.volume.pool) ?? finish());
-      if (outcome.ok) this.#tell();
+      if (outcome.ok) this.#report();
       if (incarnation === this.#incarnation) this.#listener?.done(token, outcome);
     });
   }
@@ -357,7 +364,7 @@ export class SimulatedVolumes {
       if (incarnation !== this.#incarnation) return;
       const outcome = this.failure ?? (this.lacksRoom() ? NO_ROOM : steps.next().value);
       if (outcome === undefined) return this.#stepThrough(incarnation, token, steps);
-      this.#tell();
+      this.#report();
       this.#listener?.done(token, outcome);
     });
   }
@@ -389,7 +396,7 @@ export class SimulatedVolumes {
     const { volume, move, sourceId, base } = action;
     const { uid, pool } = volume;
     const end = (outcome: VolumeOutcome): void => {
-      this.#tell();
+      this.#report();
       this.#listener?.done(token, outcome);
     };
     this.#time.after(this.#between(PART_MS), () => {
@@ -409,10 +416,10 @@ export class SimulatedVolumes {
       const { content, isIncremental } = received(source, base && this.visible.part(base));
       const attempt = `${incarnation}.${token}`;
       // An attempt compares existing parts with the source, but does not read its own parts again.
-      const goesOn = before?.move === move && (before.attempt === attempt || before.content === content);
+      const continuesCopy = before?.move === move && (before.attempt === attempt || before.content === content);
       const { mark } = this.tenant;
       const { epoch, sizeMib } = source;
-      const copy = goesOn ? before : { mark, uid, pool, move, epoch, content, sizeMib, parts: 0, attempt };
+      const copy = continuesCopy ? before : { mark, uid, pool, move, epoch, content, sizeMib, parts: 0, attempt };
       if (copy.content !== content) copy.content = TORN;
       copy.attempt = attempt;
       copy.parts = isIncremental ? COPY_PARTS : Math.min(COPY_PARTS, copy.parts + 1);

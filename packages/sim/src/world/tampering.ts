@@ -1,11 +1,14 @@
-/** The places where a test can plant a defect between a loop and its world. Without a defect, the plain code runs. */
+/**
+ * Hooks between a host's loop and its world, through which a test can plant a defect or a workload can add drivers.
+ * Without hooks, the plain code runs.
+ */
 import type { LoopInput } from '@n3x/core/loop/input';
 import type { LoopOptions } from '@n3x/core/loop/options';
 import type { Ports } from '@n3x/core/ports/ports';
 import type { StoredState } from '@n3x/core/ports/storage';
 import type { ObservedHost } from './observer.ts';
 
-/** A planted defect. */
+/** The hooks that replace a loop's ports, stored state, inputs or options. */
 export interface Tampering {
   /** Wraps the ports of a new loop. `deliver` passes an input to the loop later, like the world does. */
   ports?(host: ObservedHost, ports: Ports, deliver: (input: LoopInput) => void): Ports;

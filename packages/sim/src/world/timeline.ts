@@ -43,7 +43,7 @@ export class Timeline {
     let at = this.#times.length;
     this.#times.push(time);
     this.#slots.push(slot);
-    // It comes after all others of the same time.
+    // The new event comes after all other events of the same time.
     while (at > 0 && time < this.#timeAt((at - 1) >> 1)) at = this.#fill(at, (at - 1) >> 1);
     this.#times[at] = time;
     this.#slots[at] = slot;

@@ -44,7 +44,10 @@ export interface WorldOptions {
   readonly hasSources?: boolean;
   /** What the pools of the host with this name can do. By default, hosts know no snapshots. */
   readonly snapshots?: (host: string) => HostParts<SimulatedHost>['snapshots'];
-  /** Whether the replicas and backups of running VMs are views. */
+  /**
+   * Whether the replicas and backups of running VMs use views, which expose a volume's state at one moment without
+   * copying it.
+   */
   readonly hasViews?: boolean;
   /** Whether the wall clocks begin less than a second apart. By default they differ by hours. */
   readonly clocksAgree?: boolean;
@@ -177,30 +180,34 @@ export class World {
     const turn = machine === undefined ? host.name : `${host.name}.${this.#nextJoin}`;
     const number = machine === undefined ? Number(host.name.slice(1)) : 0xf0000 + this.#nextJoin++;
     const tokenId = number.toString(16).padStart(16, '0');
-    this.#persist({ type: 'tokenCreate', id: tokenId, secretHash, expiresAtMs: FAR_MS }, `token.${turn}`, () => {
-      const join: Command = {
-        type: 'hostJoin',
-        tokenId,
-        secretHash,
-        peerId: `sim-${host.name}`,
-        uid: `uid-${turn}`,
-        name: host.name,
-        addresses: [`/memory/${host.name}`],
-        settings: { ...SIMULATED_SETTINGS, role },
-        facts: host.facts,
-      };
-      this.#persist(join, `join.${turn}`, (result, member) => {
-        const id = Number(result.values?.['hostId']);
-        assert(Number.isSafeInteger(id), `${host.name} was let in without an id`);
-        const known = [...(member.loop?.state.hosts() ?? [])];
-        const peers = known.map(({ id, peerId, addresses }) => ({ id, peerId, addresses }));
-        host.disk.reset();
-        host.becomeMember(id, peers);
-        this.#hosts.push(host);
-        host.start();
-        done(host);
-      });
-    });
+    this.#sendUntilAccepted(
+      { type: 'tokenCreate', id: tokenId, secretHash, expiresAtMs: FAR_MS },
+      `token.${turn}`,
+      () => {
+        const join: Command = {
+          type: 'hostJoin',
+          tokenId,
+          secretHash,
+          peerId: `sim-${host.name}`,
+          uid: `uid-${turn}`,
+          name: host.name,
+          addresses: [`/memory/${host.name}`],
+          settings: { ...SIMULATED_SETTINGS, role },
+          facts: host.facts,
+        };
+        this.#sendUntilAccepted(join, `join.${turn}`, (result, member) => {
+          const id = Number(result.values?.['hostId']);
+          assert(Number.isSafeInteger(id), `${host.name} was let in without an id`);
+          const known = [...(member.loop?.state.hosts() ?? [])];
+          const peers = known.map(({ id, peerId, addresses }) => ({ id, peerId, addresses }));
+          host.disk.reset();
+          host.becomeMember(id, peers);
+          this.#hosts.push(host);
+          host.start();
+          done(host);
+        });
+      },
+    );
   }
 
   /** Releases the resources of machines that have permanently left the cluster. They stay in the list of hosts. */
@@ -224,7 +231,7 @@ export class World {
   }
 
   /** Sends a command to one host after the other, under the same request id, until it succeeds. */
-  #persist(
+  #sendUntilAccepted(
     command: Command,
     requestId: string,
     done: (result: CommandResult & { ok: true }, host: SimulatedHost) => void,
@@ -276,7 +283,7 @@ export class World {
     });
   }
 
-  /** The image that the daemon of one machine allows another one to read. */
+  /** Returns the image that the source's daemon allows `reader` to read, or the reason for a refusal. */
   #read(reader: SimulatedHost, sourceId: NodeId, what: VolumeRequest | PartRef, base: PartRef | undefined): Source {
     const source = this.hostById(sourceId);
     const isThere = source?.loop !== undefined && !source.isStalled && this.network.isOpen(sourceId, reader.id);

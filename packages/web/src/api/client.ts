@@ -15,7 +15,10 @@ export interface Input<Id extends OperationId> {
   readonly dryRun?: true;
 }
 
-/** Reads the state of the answering host, as the watch does. So the page also works without a quorum. */
+/**
+ * Query option that reads the state of the answering host, as the watch does, so that the page also works without a
+ * quorum.
+ */
 export const LOCAL = { consistency: 'stale' } as const;
 
 /** The time limit of a request that reads a backup repository. */

@@ -6,15 +6,18 @@ import { session } from './session.ts';
 
 const PROTOCOLS = { openVmConsole: CONSOLE_UPGRADE, openVmScreen: SCREEN_UPGRADE, openImageUpload: UPLOAD_UPGRADE };
 
-/** What the server says before the guest's first byte, or after its last one. */
+/**
+ * A JSON message from the server. One comes before the guest's first byte, and one with an error may come after the
+ * last.
+ */
 export interface Remark {
   readonly input?: boolean;
   readonly others?: string;
   readonly error?: ErrorBody;
 }
 
-/** Opens it. Remarks go to `told`, so other listeners get only the guest's bytes. */
-export function guestSocket(id: keyof typeof PROTOCOLS, name: string, told: (remark: Remark) => void): WebSocket {
+/** Opens the WebSocket. Remarks go only to the callback, so other listeners get only the guest's bytes. */
+export function guestSocket(id: keyof typeof PROTOCOLS, name: string, onRemark: (remark: Remark) => void): WebSocket {
   const socket = new WebSocket(`${location.origin.replace('http', 'ws')}${operationPath(id, { name })}`, [
     PROTOCOLS[id],
     session.token,
@@ -23,7 +26,7 @@ export function guestSocket(id: keyof typeof PROTOCOLS, name: string, told: (rem
   socket.addEventListener('message', (event) => {
     if (typeof event.data !== 'string') return;
     event.stopImmediatePropagation();
-    told(JSON.parse(event.data));
+    onRemark(JSON.parse(event.data));
   });
   return socket;
 }

@@ -10,7 +10,10 @@ const REFUSALS: Partial<Record<ErrorCode, string>> = {
   N3X_TOKEN_INVALID: 'This link has no invitation.',
   N3X_UNAUTHENTICATED: 'This link was revoked, or is for another cluster.',
 };
-/** Random bytes of an unfinished login. With them, a link gives the same key again if the first answer was lost. */
+/**
+ * The localStorage key of the random seed of an unfinished login. With the same seed, a link yields the same API key
+ * again if the first answer was lost.
+ */
 const SEED_KEY = 'n3x-login-seed';
 
 const hex = (bytes: ArrayBuffer) =>
@@ -42,6 +45,6 @@ export async function logIn(invitation: string): Promise<void> {
   const key = keyText({ id: made.id, secret: hex(secret) });
   localStorage.setItem(STORAGE_KEY, key);
   localStorage.removeItem(SEED_KEY);
-  // Nobody has the former key now. Usually it is invalid already.
+  // Revoke the former key, which is no longer stored anywhere. Usually it is invalid already.
   if (former !== null && former !== key) await Promise.allSettled([request(former, '/v1/logout', { method: 'POST' })]);
 }

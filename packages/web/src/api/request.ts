@@ -4,32 +4,37 @@ import { type ErrorBody, N3xError } from '@n3x/core/base/errors';
 /** Whether a host serves the page. `n3xctl ui` never speaks TLS, and a host always does. */
 export const IS_HOSTED = location.protocol === 'https:';
 
-const GONE = IS_HOSTED
+const UNREACHABLE_TEXT = IS_HOSTED
   ? 'the host does not answer. If this lasts, reload the page: your browser may have to accept another certificate'
   : 'n3xctl ui does not answer. If it has ended, run it again and open its new link';
-const ENDED = 'this login has expired or was revoked, or its user is disabled: get a new link from "n3xctl user link"';
-/** A request to a busy host is repeated this often, if the host asks for a pause of at most so many seconds. */
+const LOGIN_ENDED_TEXT =
+  'this login has expired or was revoked, or its user is disabled: get a new link from "n3xctl user link"';
+/** Maximum number of retries after a 429 from a busy host, and the longest `Retry-After` that is waited for. */
 const RETRIES_MAX = 3;
 const PAUSE_SECONDS_MAX = 5;
 
 /** A key that the host has refused. More requests with it would only fill the audit log. */
-let refused: string | undefined;
+let refusedKey: string | undefined;
 
+/**
+ * Sends a request to a host, and retries after a 429. After a 401 it throws `N3X_UNAUTHENTICATED`, and never sends that
+ * key again.
+ */
 async function askHost(key: string, send: () => Promise<Response>): Promise<Response> {
-  for (let retries = 0; key !== refused; retries++) {
+  for (let retries = 0; key !== refusedKey; retries++) {
     const response = await send();
     const seconds = response.status === 429 ? Number(response.headers.get('retry-after')) : 0;
-    if (response.status === 401) refused = key;
+    if (response.status === 401) refusedKey = key;
     else if (retries === RETRIES_MAX || !(seconds > 0 && seconds <= PAUSE_SECONDS_MAX)) return response;
     else await new Promise((resolve) => setTimeout(resolve, seconds * 1000));
   }
-  throw new N3xError('N3X_UNAUTHENTICATED', ENDED);
+  throw new N3xError('N3X_UNAUTHENTICATED', LOGIN_ENDED_TEXT);
 }
 
-/** Any failure in the form of the API's errors. Browsers report a broken connection as a `TypeError`. */
+/** Converts any error into the API's error body. Browsers report a broken connection as a `TypeError`. */
 export function problemOf(error: unknown): ErrorBody {
   if (error instanceof N3xError) return error.toBody();
-  if (error instanceof TypeError) return { code: 'N3X_UNREACHABLE', message: GONE };
+  if (error instanceof TypeError) return { code: 'N3X_UNREACHABLE', message: UNREACHABLE_TEXT };
   return { code: 'N3X_INTERNAL', message: String(error) };
 }
 

@@ -2,7 +2,10 @@
 import { N3xError } from '@n3x/core/base/errors';
 import { IS_HOSTED, problemOf, request } from './request.ts';
 
-/** Unlike a cookie, local storage is not shared with other ports, where guests may answer. */
+/**
+ * The localStorage key of the token. A cookie would also be sent to other ports of the same host, where guests may
+ * answer.
+ */
 export const STORAGE_KEY = 'n3x-session';
 
 interface Session {
@@ -17,12 +20,12 @@ interface Session {
 export let session: Session = { token: '', readOnly: true };
 
 async function resumeLogin(): Promise<void> {
-  // Another tab has logged in or out.
+  // Reload when another tab logs in or out.
   addEventListener('storage', ({ key }) => key === STORAGE_KEY && location.reload());
   const token = localStorage.getItem(STORAGE_KEY);
   if (token === null) throw new N3xError('N3X_UNAUTHENTICATED', 'This browser is not logged in at this address.');
   await request(token, '/v1/whoami').catch((error: unknown) => {
-    // The page itself shows other problems, and waits for their end.
+    // Other errors do not block the login. The page shows them itself, and waits until they clear.
     if (problemOf(error).code === 'N3X_UNAUTHENTICATED') throw error;
   });
   session = { token, readOnly: false };

@@ -5,8 +5,8 @@ import { guestSocket } from './guest-socket.ts';
 const PIECE_BYTES = 512 * 1024;
 /** A hidden tab may wake only once a second, and then sends this much. */
 const QUEUED_BYTES_MAX = 32 * 1024 * 1024;
-/** Times in ms between two looks at the queue, and between two reports. */
-const LOOK_MS = 50;
+/** Times in ms between two checks of the send queue, and between two progress reports. */
+const POLL_MS = 50;
 const REPORT_MS = 300;
 
 async function frameOf(piece: Blob): Promise<Uint8Array<ArrayBuffer>> {
@@ -19,11 +19,14 @@ async function frameOf(piece: Blob): Promise<Uint8Array<ArrayBuffer>> {
   return frame;
 }
 
-/** Resolves when the whole file is sent and the stream has closed. The image then says whether the host takes it. */
+/**
+ * Uploads the file, and resolves when all of it is sent and the stream has closed. The state of the image then shows
+ * whether the host accepted it.
+ */
 export async function sendFile(
   name: string,
   file: Blob,
-  sent: (bytes: number) => void,
+  onProgress: (bytes: number) => void,
   signal: AbortSignal,
 ): Promise<void> {
   let problem: ErrorBody = { code: 'N3X_UNREACHABLE', message: 'the upload broke off: try it again' };
@@ -34,7 +37,7 @@ export async function sendFile(
     isOpen = error === undefined;
     problem = error ?? problem;
   });
-  const reports = setInterval(() => sent(Math.max(0, at - socket.bufferedAmount)), REPORT_MS);
+  const reports = setInterval(() => onProgress(Math.max(0, at - socket.bufferedAmount)), REPORT_MS);
   try {
     while (socket.readyState <= WebSocket.OPEN) {
       signal.throwIfAborted();
@@ -44,7 +47,7 @@ export async function sendFile(
         at += piece.size;
         // An empty piece ends the file.
         isWhole = piece.size === 0;
-      } else await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+      } else await new Promise((resolve) => setTimeout(resolve, POLL_MS));
     }
   } finally {
     clearInterval(reports);

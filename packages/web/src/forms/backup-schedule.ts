@@ -5,13 +5,13 @@ import type { ScheduleView } from '@n3x/core/api/vm-backup-routes';
 import { some } from '../parts/words.ts';
 import { targetField } from './backups.ts';
 import { NAME, optionsOf, projectChoice, QUIESCE } from './common-fields.ts';
-import { type Field, type Findings, type Form, lineOf, step, type Values } from './form.ts';
+import { commandLine, type Field, type Findings, type Form, step, type Values } from './form.ts';
 import { valuesOf } from './inputs.ts';
 
 const requests = () => import('@n3x/cli/sdk/requests/schedule-request');
 const days = (count: number | undefined) => (count === undefined ? undefined : `${count}d`);
 
-/** The fields begin with `settings`, or with those of a nightly backup. */
+/** The fields of a schedule. Their initial values come from `settings`, or are those of a nightly backup. */
 function scheduleFields(targets: readonly string[], entered: Values, settings?: ScheduleView['settings']): Field[] {
   const { target = settings?.target ?? targets[0] } = entered;
   const others = targets.filter((one) => one !== target);
@@ -65,17 +65,17 @@ function scheduleFields(targets: readonly string[], entered: Values, settings?: 
   ];
 }
 
-const outlook = ({ schedule }: { schedule: ScheduleView }): Findings => ({
+const describeSchedule = ({ schedule }: { schedule: ScheduleView }): Findings => ({
   effects: [
     `It runs next in ${formatSpan(schedule.nextAtMs - Date.now())}.`,
     `It covers ${some(schedule.vms) || 'no VM yet'}.`,
   ],
 });
 
-/** `backup schedule set`. Only a changed field becomes a flag, so the changes of others stay. */
+/** `backup schedule set`. Only changed fields become flags, so that concurrent changes by other users are kept. */
 export async function editSchedule({ name, settings }: ScheduleView, targets: readonly string[]): Promise<Form> {
   const { scheduleChanges } = await requests();
-  const first = valuesOf(scheduleFields(targets, {}, settings), {});
+  const initialValues = valuesOf(scheduleFields(targets, {}, settings), {});
   return {
     title: `Edit the schedule ${name}`,
     submit: 'Save',
@@ -96,9 +96,11 @@ export async function editSchedule({ name, settings }: ScheduleView, targets: re
         verify,
         test,
       };
-      const flags = Object.fromEntries(Object.entries(all).filter(([key]) => values[key] !== first[key]));
-      const line = lineOf('backup schedule set', [name], { ...flags, ...('keep' in flags && { yes: true }) });
-      return [step(line, 'setBackupSchedule', () => ({ params: { name }, body: scheduleChanges(flags) }), outlook)];
+      const flags = Object.fromEntries(Object.entries(all).filter(([key]) => values[key] !== initialValues[key]));
+      const line = commandLine('backup schedule set', [name], { ...flags, ...('keep' in flags && { yes: true }) });
+      return [
+        step(line, 'setBackupSchedule', () => ({ params: { name }, body: scheduleChanges(flags) }), describeSchedule),
+      ];
     },
   };
 }
@@ -125,7 +127,7 @@ export async function addSchedule(targets: readonly string[]): Promise<Form> {
         test: values.test,
       };
       const input = () => ({ params: { name }, body: scheduleRequest(flags) });
-      return [step(lineOf('backup schedule create', [name], flags), 'addBackupSchedule', input, outlook)];
+      return [step(commandLine('backup schedule create', [name], flags), 'addBackupSchedule', input, describeSchedule)];
     },
   };
 }

@@ -2,11 +2,11 @@
 import { N3xError } from '@n3x/core/base/errors';
 import { call, LOCAL, PATIENT } from '../api/client.ts';
 import { checkPassword, KEY_PROJECT, NAME, passwordFields } from './common-fields.ts';
-import { type Field, type Form, lineOf, pause, type Step, step, type Values } from './form.ts';
+import { commandLine, type Field, type Form, pause, type Step, step, type Values } from './form.ts';
 
-/** The looks at a host that is to write the file, and the time between two in ms. */
-const LOOKS = 120;
-const LOOK_MS = 500;
+/** Maximum number of polls while a host writes the password file, and the time in ms between two polls. */
+const POLLS_MAX = 120;
+const POLL_MS = 500;
 
 const FILES = [
   ['credentialsFile', 'Credentials file', 'Lines of NAME=VALUE for S3 or REST.'],
@@ -15,8 +15,9 @@ const FILES = [
   ['knownHostsFile', 'Known hosts file', "For SFTP. Default: root's."],
 ] as const;
 
+/** The step that stores the password as a new secret. */
 function secretStep(name: string, values: Values): Step {
-  // Another value would lock the cluster out of the repository that has the present one.
+  // Never overwrite an existing secret: that would lock the cluster out of the repository that uses it.
   const check = async (signal: AbortSignal) => {
     checkPassword(values);
     if ((await call('listSecrets', {}, signal)).items.every((one) => one.name !== name)) return;
@@ -26,7 +27,7 @@ function secretStep(name: string, values: Values): Step {
     );
   };
   return {
-    line: lineOf('secret create', [name]),
+    line: commandLine('secret create', [name]),
     dryRun: (signal) =>
       check(signal).then(() => ({ warnings: ['Write the password down. Nothing can be restored without it.'] })),
     run: async ({ signal }) => {
@@ -39,23 +40,24 @@ function secretStep(name: string, values: Values): Step {
   };
 }
 
+/** The step that delivers the secret to all hosts. */
 function deliveryStep(name: string): Step {
   return {
-    line: lineOf('secret deliver', [name], { all: true, wait: true }),
+    line: commandLine('secret deliver', [name], { all: true, wait: true }),
     dryRun: async () => ({ effects: [`The password is stored encrypted, as the secret ${name}. Every host gets it.`] }),
     run: async ({ signal, tell }) => {
       await call('deliverSecret', { params: { name }, body: { hosts: 'all' } }, signal);
-      // The host that answers opens the repository. The others follow automatically.
+      // Wait only for the host that answers, because it opens the repository. The others follow automatically.
       const host = (await call('getCluster', { query: LOCAL }, signal)).local.name;
       tell(`${host} gets the password…`);
-      for (let look = 1; look <= LOOKS; look++) {
+      for (let look = 1; look <= POLLS_MAX; look++) {
         const { state } = await call(
           'getHostProgress',
           { params: { name: host }, query: { kind: 'secret', object: name } },
           signal,
         );
         if (state !== 'working') break;
-        await pause(LOOK_MS, signal);
+        await pause(POLL_MS, signal);
       }
       return [];
     },
@@ -74,7 +76,7 @@ export async function addTarget(): Promise<Form> {
     ? []
     : [
         step(
-          lineOf('project create', [KEY_PROJECT]),
+          commandLine('project create', [KEY_PROJECT]),
           'createProject',
           () => ({ body: { name: KEY_PROJECT } }),
           () => ({ effects: [] }),
@@ -115,7 +117,7 @@ export async function addTarget(): Promise<Form> {
       return [
         ...(key === 'password' ? [...project, secretStep(secret, values), deliveryStep(secret)] : []),
         step(
-          lineOf('backup target create', [name, repository], flags),
+          commandLine('backup target create', [name, repository], flags),
           'addBackupTarget',
           () => ({ ...PATIENT, params: { name }, body: { repository, ...flags } }),
           () => ({ effects: ['The dry run does not open the repository.'] }),

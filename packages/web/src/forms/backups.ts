@@ -4,7 +4,7 @@ import type { BackupView } from '@n3x/core/api/vm-backup-routes';
 import { PATIENT } from '../api/client.ts';
 import { vms } from '../live/vms.ts';
 import { hostField, NAME, optionsOf, QUIESCE } from './common-fields.ts';
-import { checked, type Field, type Form, lineOf, step, type Values } from './form.ts';
+import { checked, commandLine, type Field, type Form, step, type Values } from './form.ts';
 
 /** The choice of a backup target. */
 export const targetField = (targets: readonly string[]): Field => ({
@@ -27,7 +27,7 @@ export const backUp = (name: string, targets: readonly string[]): Form => ({
     const body = { target, quiesce: checked(quiesce), full: checked(full) };
     return [
       step(
-        lineOf('backup create', [name], body),
+        commandLine('backup create', [name], body),
         'createBackup',
         () => ({ params: { name }, body }),
         ({ job }) => ({ effects: [`${job.host} writes it to ${job.target}.`] }),
@@ -61,7 +61,7 @@ export function restoreBackup({ id, vm, target, atMs }: BackupView): Form {
       const effect = inPlace ? 'is stopped, gets the data, and keeps its old volumes' : 'comes back';
       return [
         step(
-          lineOf('backup restore', [backup], { target, as, inPlace, to, start }),
+          commandLine('backup restore', [backup], { target, as, inPlace, to, start }),
           'restoreBackup',
           () => ({ ...PATIENT, body }),
           ({ job }) => ({ effects: [`${named(values)} ${effect} on ${job.host}.`] }),

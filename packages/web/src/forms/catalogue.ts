@@ -1,4 +1,4 @@
-/** All forms. They bring n3xctl's code for flags, so load this module on demand. */
+/** Exports all forms. They pull in n3xctl's flag parsers, so import this module lazily. */
 
 export { addSchedule, editSchedule } from './backup-schedule.ts';
 export { addTarget } from './backup-target.ts';

@@ -8,9 +8,11 @@ import { may } from '../live/caller.ts';
 import { cluster } from '../live/cluster.ts';
 import type { Field, Option, Values } from './form.ts';
 
-/** The heading for what few users need. */
+/** The heading of the collapsed section with rarely needed fields. */
 export const MORE = 'More settings';
-/** The project for the passwords of backup targets. Members of a project can read its secrets, and this one gets none. */
+/**
+ * The project for the passwords of backup targets. It gets no members, because members can read a project's secrets.
+ */
 export const KEY_PROJECT = 'backup-keys';
 const PASSWORD_MIN = 10;
 
@@ -28,7 +30,7 @@ export const QUIESCE: Field = {
 /** Options whose texts are their values. */
 export const optionsOf = (values: readonly string[]): Option[] => values.map((value) => [value, value]);
 
-/** A choice among the hosts. A user who sees no hosts gets none. */
+/** A field to choose a host. Returns false if the user sees no hosts. */
 export function hostField(name: string, except?: string | null): Field | false {
   const hosts = (cluster.value.data?.hosts ?? []).map((host) => host.name).filter((one) => one !== except);
   return hosts.length > 0 && { name, label: 'Host', options: [['', 'The best one'], ...optionsOf(hosts)] };
@@ -41,7 +43,10 @@ export async function projectsFor(action: string): Promise<string[]> {
   return names.filter((name, at) => allowed[at] && name !== KEY_PROJECT);
 }
 
-/** The choice of the project for a new object. It has a field only if there are several. */
+/**
+ * The choice of the project for a new object. `field` is false unless there are several projects, `of` returns the
+ * chosen project, and `named` returns the object's full name.
+ */
 export async function projectChoice(action: string) {
   const names = await projectsFor(action);
   const initial = names.find((name) => name === (session.project ?? DEFAULT_PROJECT)) ?? names[0] ?? DEFAULT_PROJECT;
@@ -56,7 +61,7 @@ export async function projectChoice(action: string) {
   return { field, of, named: (values: Values, name = values.name ?? 'NAME') => vmNameIn(of(values), name) };
 }
 
-/** A new password, twice. */
+/** Two fields for a new password: the password and its repetition. */
 export function passwordFields(label: string, hint: string, required: boolean): Field[] {
   return [
     { name: 'password', label, type: 'password', short: true, required, hint },

@@ -1,10 +1,13 @@
-/** The form that gives hardware or a folder of a host a name. */
+/** The form that registers a host's hardware or folder as a named device. */
 import type { HardwareView, HostDevices } from '@n3x/core/api/device-routes';
 import { mappingText } from '@n3x/core/model/device/device-uses';
 import { NAME, projectChoice } from './common-fields.ts';
-import { type Form, lineOf, step } from './form.ts';
+import { commandLine, type Form, step } from './form.ts';
 
-/** With its serial number, a USB device may change its port. */
+/**
+ * Returns the flags that identify the hardware. A USB device is identified by its serial number if it has one, so that
+ * it may change its port.
+ */
 function flagsOf({ type, address, id, serial }: HardwareView) {
   if (type === 'pci') return { pci: address };
   return serial === null ? { usb: address } : { usb: id, serial };
@@ -26,7 +29,7 @@ export async function addDevice({ host, shareRoots }: HostDevices, hardware?: Ha
       const projects = [project.of(values)];
       return [
         step(
-          lineOf('device create', [name], { host, ...what, grant: projects }),
+          commandLine('device create', [name], { host, ...what, grant: projects }),
           'mapDevice',
           () => ({ params: { name, host }, body: { ...what, projects } }),
           ({ mapping }) => ({ effects: [`${name} is ${mappingText(mapping)}.`] }),

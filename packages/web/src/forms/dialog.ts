@@ -1,4 +1,7 @@
-/** The dialog of every form: its fields, its commands, a dry run that follows the input, and the run itself. */
+/**
+ * The dialog of every form: its fields, the equivalent commands, a dry run that updates with the input, and the real
+ * run.
+ */
 import { UsageError } from '@n3x/cli/sdk/errors/usage-error';
 import { h } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
@@ -12,15 +15,18 @@ import { checkDiskUnits } from './disk-units.ts';
 import { type Field, type Form, pause, type Running, type Step, type Values } from './form.ts';
 import { inputs, valuesOf } from './inputs.ts';
 
-/** Times in ms after the last key: until the commands follow, and from then until the dry run. */
+/** Debounce times in ms: from the last keystroke until the commands update, and from then until the dry run. */
 const COMMAND_MS = 150;
 const DRY_RUN_MS = 350;
 /** After these errors, the request has certainly changed nothing. */
 const REFUSALS = ['N3X_INVALID', 'N3X_REFUSED', 'N3X_CONFLICT', 'N3X_NOT_FOUND', 'N3X_FORBIDDEN', 'N3X_DRIVER'];
 
+/** The result of a dry run: its tone, its title, and its lines. */
 type Preview = readonly [Tone, string, ...string[]];
 
-/** n3xctl's messages begin with a flag. The user knows it by the label of its field. */
+/**
+ * Returns the message of an error. n3xctl's messages begin with a flag, which is replaced by the label of its field.
+ */
 function messageOf(error: unknown, fields: readonly Field[]): string {
   if (!(error instanceof UsageError)) return problemOf(error).message;
   const message = error.message.replace(/^--([a-z-]+)(, in MiB)?: /, (_, flag: string, unit = '') => {
@@ -40,10 +46,13 @@ async function dryRun(steps: readonly Step[], signal: AbortSignal): Promise<Prev
     : ['good', 'The cluster would accept this', ...effects];
 }
 
-/** Runs the steps that are not `done`, and returns their warnings. */
+/**
+ * Runs the steps that are not `done`, and returns their warnings. If the cluster refuses a step, the earlier steps that
+ * have an `undo` are undone.
+ */
 async function carryOut(steps: readonly Step[], done: Set<string>, running: Running): Promise<string[]> {
   const left = steps.filter(({ line }) => !done.has(line));
-  // A mistake in the last step must not cost an upload.
+  // Dry-run all steps first, so that a mistake in the last one does not waste an upload.
   if (left.length > 1) await dryRun(left, running.signal);
   const warnings: string[] = [];
   const undos: NonNullable<Step['undo']>[] = [];
@@ -80,7 +89,7 @@ function FormDialog({ form }: { form: Form }): View {
   useEffect(() => {
     const outdated = new AbortController();
     const { signal } = outdated;
-    const look = async (): Promise<Preview> => {
+    const preview = async (): Promise<Preview> => {
       await pause(tried ? COMMAND_MS : 0, signal);
       const steps = (await form.steps(values, file)).filter(({ line }) => !done.has(line));
       signal.throwIfAborted();
@@ -92,7 +101,7 @@ function FormDialog({ form }: { form: Form }): View {
     };
     if (isBusy) addEventListener('beforeunload', (event) => event.preventDefault(), { signal });
     else
-      void look()
+      void preview()
         .catch((error): Preview => ['bad', 'This would fail', messageOf(error, fields)])
         .then((verdict) => signal.aborted || setTried({ key, verdict }));
     return () => outdated.abort();
@@ -121,7 +130,8 @@ function FormDialog({ form }: { form: Form }): View {
       const seen: readonly string[] = tried?.key === key ? tried.verdict : [];
       if (form.disrupts && done.size === 0) {
         const verdict = await dryRun(steps, signal);
-        // The user was faster than the dry run, or the VM has started since.
+        // Stop if there are warnings that the user has not seen: the user was faster than the dry run, or the VM has
+        // started since.
         if (verdict[0] === 'warn' && seen[0] !== 'warn') {
           setTried({ key, verdict });
           setHeld(true);
@@ -131,7 +141,7 @@ function FormDialog({ form }: { form: Form }): View {
       const warnings = await carryOut(steps, done, { signal, tell });
       signal.throwIfAborted();
       closeDialog();
-      // A warning stays until it is closed, so it is only for what the dry run has not shown.
+      // A warning toast stays until it is closed, so use one only if the dry run has not shown all warnings.
       announce(warnings.every((one) => seen.includes(one)) ? 'good' : 'warn', `${form.title}: accepted`, warnings);
       if (form.next) go(form.next(values));
     } catch (error) {
@@ -141,7 +151,7 @@ function FormDialog({ form }: { form: Form }): View {
       setWork(undefined);
     }
   };
-  // Only the button ends a long upload.
+  // Ignore Escape while busy, so that only the Cancel button ends a long upload.
   const onKeyDown = (event: KeyboardEvent) => isBusy && event.key === 'Escape' && event.preventDefault();
   const [tone, title, ...texts]: Preview = tried?.key === key ? tried.verdict : ['quiet', 'Checking…'];
   return h(

@@ -10,23 +10,23 @@ export type Option = readonly [string, string];
 
 /** One input. */
 export interface Field {
-  /** Its key among the values. For a flag, it is the name under which n3xctl's handlers get that. */
+  /** The field's key in {@link Values}. For a flag, it is the flag's camelCase name, as n3xctl's handlers get it. */
   readonly name: string;
   readonly label: string;
   /** Default: a line of text, or a list of its `options`. */
   readonly type?: 'lines' | 'check' | 'password' | 'file' | 'radio' | undefined;
   readonly options?: readonly Option[] | undefined;
   readonly initial?: string | undefined;
-  /** The least height of a field with lines. */
+  /** The minimum number of rows of a multi-line field. */
   readonly rows?: number;
   readonly placeholder?: string;
   readonly hint?: string;
   readonly required?: boolean;
-  /** Set if it has the size of a disk, or a disk on each line. Each size then needs a unit. */
+  /** Set if the field holds the size of a disk, or one disk per line. Each size then needs a unit. */
   readonly hasDiskSize?: boolean;
   /** Whether it shares its row with its neighbours. */
   readonly short?: true;
-  /** The heading of the folded part that has it. */
+  /** The heading of the collapsible section that contains the field. */
   readonly group?: string;
 }
 
@@ -42,7 +42,7 @@ export interface Findings {
 /** What a running step gets. */
 export interface Running {
   readonly signal: AbortSignal;
-  /** Shows how far it is. `share` is from 0 to 1. */
+  /** Shows the step's progress. `share` is from 0 to 1. */
   tell(text: string, share?: number): void;
 }
 
@@ -53,7 +53,10 @@ export interface Step {
   dryRun(signal: AbortSignal): Promise<Findings>;
   /** Resolves with warnings. */
   run(running: Running): Promise<readonly string[]>;
-  /** Takes the step back after a later one was refused. Without it, the next attempt skips the step. */
+  /**
+   * Undoes the step after a later step was refused. A step without `undo` counts as done, and the next attempt skips
+   * it.
+   */
   readonly undo?: () => Promise<unknown>;
 }
 
@@ -62,11 +65,11 @@ export interface Form {
   /** The text of its button. */
   readonly submit: string;
   readonly intro?: string;
-  /** Set if it may interrupt a guest. Its button then waits until the user has seen the warnings of the dry run. */
+  /** Set if the form may interrupt a guest. It then runs only after the user has seen the warnings of the dry run. */
   readonly disrupts?: true;
   /** `entered` has what the user has changed so far. */
   fields(entered: Values): readonly (Field | false)[];
-  /** It is also called while required fields are empty. */
+  /** Returns the steps for these values. It is also called while required fields are still empty. */
   steps(values: Values, file: File | undefined): readonly Step[] | Promise<readonly Step[]>;
   /** The page that shows the result. */
   readonly next?: (values: Values) => string;
@@ -79,7 +82,7 @@ export type Flags = Readonly<Record<string, string | readonly string[] | boolean
 export const NO_FILES = { cwd: '/', home: undefined, isRemote: true };
 
 /** The command line that gives n3xctl these arguments and flags. */
-export function lineOf(verb: string, args: readonly string[], flags: Flags = {}): string {
+export function commandLine(verb: string, args: readonly string[], flags: Flags = {}): string {
   const words = Object.entries(flags).flatMap(([name, value]) => {
     const flag = name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
     if (typeof value === 'boolean') return `--${value ? '' : 'no-'}${flag}`;
@@ -94,16 +97,19 @@ export const linesOf = (text = ''): string[] => text.split('\n').flatMap((line) 
 /** The flag for a checkbox. */
 export const checked = (value: string | undefined): true | undefined => (value ? true : undefined);
 
-/** The notes of an answer that say more than what the user has asked for. */
+/** Returns the hints and warnings among the notes of an answer. */
 function warningsOf(answer: unknown): string[] {
   return messagesOf(Object(answer), 'hint', 'warning');
 }
 
 /** The operations that have a dry run. n3xd refuses it for the others, and the form would show that as a failure. */
-type Triable = { [Id in OperationId]: (typeof ROUTES)[Id] extends { dryRun: true } ? Id : never }[OperationId];
+type DryRunnable = { [Id in OperationId]: (typeof ROUTES)[Id] extends { dryRun: true } ? Id : never }[OperationId];
 
-/** A step of one request. Its dry run shows the events that n3xd foresees, unless `describe` has other effects. */
-export function step<Id extends Triable>(
+/**
+ * Makes a step that consists of one request. Its dry run lists the events that n3xd predicts, unless `describe` returns
+ * effects of its own.
+ */
+export function step<Id extends DryRunnable>(
   line: string,
   id: Id,
   input: () => Input<Id> | Promise<Input<Id>>,

@@ -4,7 +4,7 @@ import { rolloutRequest } from '@n3x/cli/sdk/requests/rollout-request';
 import { call, LOCAL } from '../api/client.ts';
 import { some } from '../parts/words.ts';
 import { MORE } from './common-fields.ts';
-import { type Form, lineOf, linesOf, NO_FILES, step } from './form.ts';
+import { commandLine, type Form, linesOf, NO_FILES, step } from './form.ts';
 
 /** `host drain`. */
 export const drain = (name: string): Form => ({
@@ -17,7 +17,7 @@ export const drain = (name: string): Form => ({
   ],
   steps: (flags) => [
     step(
-      lineOf('host drain', [name], flags),
+      commandLine('host drain', [name], flags),
       'drainHost',
       () => ({ params: { name }, body: drainRequest('drain', flags) }),
       async () => {
@@ -71,7 +71,7 @@ export const startRollout = (flake: string | undefined): Form => ({
     };
     return [
       step(
-        lineOf(plan ? 'rollout plan' : 'rollout start', names, flags),
+        commandLine(plan ? 'rollout plan' : 'rollout start', names, flags),
         'createRollout',
         () => ({ body: { ...rolloutRequest(names, flags, NO_FILES), plan } }),
         ({ rollout }) => ({

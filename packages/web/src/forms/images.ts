@@ -13,9 +13,9 @@ import { announce } from '../parts/dialog.ts';
 import { bytes } from '../parts/words.ts';
 import { NAME, optionsOf, projectChoice } from './common-fields.ts';
 import {
+  commandLine,
   type Field,
   type Form,
-  lineOf,
   type Option,
   pause,
   type Running,
@@ -24,10 +24,10 @@ import {
   type Values,
 } from './form.ts';
 
-/** Time in ms between two looks at an image. */
-const LOOK_MS = 500;
-/** Looks after a broken upload, in which the host may still report its reason. */
-const LAST_LOOKS = 6;
+/** Time in ms between two polls of an image. */
+const POLL_MS = 500;
+/** Number of polls after a broken upload, during which the host may still report the cause. */
+const FINAL_POLLS = 6;
 
 /** The entries of the catalogue. */
 export const CATALOGUE = optionsOf(IMAGE_CATALOGUE.map(({ name }) => name));
@@ -49,19 +49,22 @@ export function imageOptions(images: readonly ImageView[], project: string, type
   );
 }
 
-/** Waits for the host's verdict on a file, until the user cancels or the looks are used up. Returns whether it is ready. */
-async function isAccepted(
+/**
+ * Polls the image until the host has checked its file. Returns true once it is ready, and false after the given number
+ * of polls. Rejects if the image fails or the user cancels.
+ */
+async function waitUntilAccepted(
   { name, id }: ImageView,
   { signal, tell }: Running,
-  looks = Number.POSITIVE_INFINITY,
+  maxPolls = Number.POSITIVE_INFINITY,
 ): Promise<boolean> {
-  for (let look = 0; look < looks; look++) {
+  for (let look = 0; look < maxPolls; look++) {
     const now = await call('getImage', { params: { name } }, signal);
     if (now.id !== id) throw new N3xError('N3X_CONFLICT', `image ${name} was replaced meanwhile`);
     if (now.state === 'ready') return true;
     if (now.state !== 'pending') throw new N3xError('N3X_DRIVER', `image ${name}: ${now.message}`);
     tell('The host checks the file…');
-    await pause(LOOK_MS, signal);
+    await pause(POLL_MS, signal);
   }
   return false;
 }
@@ -72,7 +75,7 @@ export function uploadStep(name: string, file: File | undefined, sha256?: string
     ({ params: { name }, body: { source: { type: 'upload', sha256: parseDigest(sha256) } } }) as const;
   const effects = [`Upload: ${bytes(file?.size ?? 0)} as the image ${name}. Keep this tab open until it ends.`];
   return {
-    ...step(lineOf('image create', [name, `./${file?.name ?? 'FILE'}`], { sha256 }), 'createImage', input, () => ({
+    ...step(commandLine('image create', [name, `./${file?.name ?? 'FILE'}`], { sha256 }), 'createImage', input, () => ({
       effects,
     })),
     run: async (running) => {
@@ -84,9 +87,9 @@ export function uploadStep(name: string, file: File | undefined, sha256?: string
       try {
         sent(0);
         await sendFile(name, file, sent, running.signal).catch(async (error) => {
-          if (!(await isAccepted(image, running, LAST_LOOKS))) throw error;
+          if (!(await waitUntilAccepted(image, running, FINAL_POLLS))) throw error;
         });
-        await isAccepted(image, running);
+        await waitUntilAccepted(image, running);
       } catch (error) {
         await call('deleteImage', { params: { name }, query: { id: image.id } }).catch((cause) =>
           announce('warn', `The image ${name} stays listed`, [problemOf(cause).message]),
@@ -154,7 +157,7 @@ export async function addImage(): Promise<Form> {
         entry ? { type: 'catalogue', entry } : { type: 'url', url: urlOf(url), sha256: parseDigest(sha256) };
       return [
         step(
-          lineOf('image create', [name, entry ?? url], { sha256 }),
+          commandLine('image create', [name, entry ?? url], { sha256 }),
           'createImage',
           () => ({ params: { name }, body: { source: source() } }),
           ({ image }) => ({ effects: [`A host downloads ${image.source}. The dry run does not try that.`] }),

@@ -5,13 +5,16 @@ import type { Field, Values } from './form.ts';
 
 type Enter = (name: string, text: string, file?: File) => void;
 
-/** What a field shows. A choice that has gone from its options no longer counts. */
+/** Returns the current value of a field. A choice that is no longer among its options is ignored. */
 function textOf({ name, initial, options }: Field, entered: Values): string {
   const fits = (text: string | undefined) => text !== undefined && (options?.some(([value]) => value === text) ?? true);
   return [entered[name], initial].find(fits) ?? options?.[0]?.[0] ?? '';
 }
 
-/** The values of fields. They lose control characters, which a shown command could not carry. */
+/**
+ * Returns the non-empty values of the fields. Control characters become spaces, except in passwords, because the
+ * displayed command could not contain them.
+ */
 export function valuesOf(fields: readonly Field[], entered: Values): Values {
   const pairs = fields.map((field) => {
     const text = textOf(field, entered);
@@ -66,7 +69,7 @@ function row(field: Field, entered: Values, enter: Enter): View {
   );
 }
 
-/** The fields. The first group is folded, and the others are folded within it. */
+/** Renders the fields. The first group is a collapsed section, and the other groups are nested within it. */
 export function inputs(fields: readonly Field[], entered: Values, enter: Enter): View {
   const rows = (heading?: string) =>
     box(

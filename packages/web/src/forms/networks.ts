@@ -2,7 +2,7 @@
 import { networkRequest } from '@n3x/cli/sdk/requests/network-request';
 import { call, LOCAL } from '../api/client.ts';
 import { NAME, optionsOf } from './common-fields.ts';
-import { type Field, type Form, lineOf, step } from './form.ts';
+import { commandLine, type Field, type Form, step } from './form.ts';
 
 const KIND: Field = {
   name: 'kind',
@@ -47,7 +47,7 @@ export async function createNetwork(): Promise<Form> {
     steps: ({ kind, name = 'NAME', ...values }) => {
       const flags = { ...values, ...(kind === 'private' && { vxlan: 'auto' }) };
       const input = async () => ({ body: await networkRequest(name, flags) });
-      return [step(lineOf('network create', [name], flags), 'createNetwork', input)];
+      return [step(commandLine('network create', [name], flags), 'createNetwork', input)];
     },
     next: ({ name }) => `/networks?name=${name}`,
   };

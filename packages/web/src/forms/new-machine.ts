@@ -3,7 +3,7 @@ import type { Discovered } from '@n3x/core/api/netboot-routes';
 import { diskText } from '@n3x/core/model/host/hardware-text';
 import { PATIENT } from '../api/client.ts';
 import { NAME } from './common-fields.ts';
-import { type Form, lineOf, type Option, step } from './form.ts';
+import { commandLine, type Form, type Option, step } from './form.ts';
 
 /** `host accept`, for layouts with the one disk `main`. No disk is chosen at first. */
 export function acceptMachine({ code, disks }: Discovered): Form {
@@ -21,7 +21,7 @@ export function acceptMachine({ code, disks }: Discovered): Form {
     ],
     steps: ({ name = 'NAME', class: className, flake, serial }) => [
       step(
-        lineOf('host accept', [code], { name, class: className, flake, wipe: serial && `main=${serial}` }),
+        commandLine('host accept', [code], { name, class: className, flake, wipe: serial && `main=${serial}` }),
         'acceptMachine',
         () => ({
           ...PATIENT,

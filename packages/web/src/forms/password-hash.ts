@@ -1,7 +1,10 @@
-/** Hashes a password as /etc/shadow has it: SHA-512 crypt, `$6$` in crypt(5). So the password never leaves the browser. */
+/**
+ * Hashes a password for /etc/shadow with SHA-512 crypt (`$6$` in crypt(5)), so that the password never leaves the
+ * browser.
+ */
 
 const DIGITS = './0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz';
-/** The default of the format. */
+/** The default number of rounds of SHA-512 crypt. */
 const ROUNDS = 5000;
 
 type Bytes = readonly number[];
@@ -10,10 +13,14 @@ async function digest(...parts: readonly Bytes[]): Promise<number[]> {
   return [...new Uint8Array(await crypto.subtle.digest('SHA-512', new Uint8Array(([] as number[]).concat(...parts))))];
 }
 
+/** Repeats or truncates `bytes` to the given length. */
 const stretched = (bytes: Bytes, length: number): Bytes =>
   Array.from({ length }, (_, at) => bytes[at % bytes.length] ?? 0);
 
-/** The format takes the bytes in threes that lie 21 apart, and writes the lowest bits first. */
+/**
+ * Encodes the digest in crypt's base64. The format takes the bytes in threes that lie 21 apart, and writes the lowest
+ * bits first.
+ */
 function encoded(sum: Bytes): string {
   const digits = (value: number, length: number) => Array.from({ length }, (_, at) => DIGITS[(value >> (6 * at)) & 63]);
   const groups = Array.from({ length: 21 }, (_, group) =>

@@ -4,7 +4,7 @@ import type { User } from '@n3x/core/model/user/user';
 import { call } from '../api/client.ts';
 import { may } from '../live/caller.ts';
 import { NAME, optionsOf, projectsFor } from './common-fields.ts';
-import { type Form, lineOf, type Option, step } from './form.ts';
+import { commandLine, type Form, type Option, step } from './form.ts';
 
 /** `user create`. */
 export const createUser = (): Form => ({
@@ -12,7 +12,7 @@ export const createUser = (): Form => ({
   submit: 'Create',
   intro: 'A new user has no role and no key. "n3xctl user invite" makes the first login.',
   fields: () => [NAME],
-  steps: ({ name = 'NAME' }) => [step(lineOf('user create', [name]), 'createUser', () => ({ body: { name } }))],
+  steps: ({ name = 'NAME' }) => [step(commandLine('user create', [name]), 'createUser', () => ({ body: { name } }))],
 });
 
 /** `grant` and `revoke`. */
@@ -46,7 +46,7 @@ export async function changeRole({ name }: User): Promise<Form> {
     ],
     steps: ({ verb = 'grant', role = '', project }) => [
       step(
-        lineOf(verb, [name, role], project ? { project } : { cluster: true }),
+        commandLine(verb, [name, role], project ? { project } : { cluster: true }),
         verb === 'grant' ? 'grantRole' : 'revokeRole',
         () => ({
           params: { name },

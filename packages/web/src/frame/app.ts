@@ -1,4 +1,4 @@
-/** The frame around every page. It chooses the page for the address. */
+/** The layout around every page. It chooses the page for the current URL. */
 import { h } from 'preact';
 import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
 import { address } from '../live/address.ts';
@@ -10,10 +10,10 @@ import { closeDialog, Overlays } from '../parts/dialog.ts';
 import { box, notice, type View } from '../parts/elements.ts';
 import { empty, failure, page } from '../parts/page.ts';
 import { Menu } from './menu.ts';
-import { isOpen, SECTIONS, type Section } from './sections.ts';
+import { mayOpen, SECTIONS, type Section } from './sections.ts';
 import { Strip } from './strip.ts';
 
-/** Says when the page cannot be trusted to be current. */
+/** Shows a banner when the page may be out of date: no cluster, no session, no connection or no quorum. */
 function Alarm(): View {
   const problem = useCell(outage);
   const { data } = useRead('getHealth', {}, ['clock']);
@@ -29,15 +29,15 @@ function Alarm(): View {
 
 function Content({ section, name }: { section: Section | undefined; name: string }): View {
   const [error]: [unknown, unknown] = useErrorBoundary(reportError);
-  const dead = (title: string, verb: string, why: View) => page({ title, command: ctl(verb) }, box('card', why));
+  const errorPage = (title: string, verb: string, why: View) => page({ title, command: ctl(verb) }, box('card', why));
   if (error !== undefined)
-    return dead(
+    return errorPage(
       'Error',
       'version',
       empty('The web UI cannot show this', `Check that n3xctl and n3xd have the same version. ${error}`),
     );
-  if (section !== undefined && !isOpen(section))
-    return dead(
+  if (section !== undefined && !mayOpen(section))
+    return errorPage(
       section.title,
       'whoami',
       failure({
@@ -49,7 +49,7 @@ function Content({ section, name }: { section: Section | undefined; name: string
     );
   if (section !== undefined && name === '') return h(section.page, null);
   if (section?.detail !== undefined) return h(section.detail, { name });
-  return dead('Not found', 'ui --help', empty('There is no such page', 'Choose one from the menu.'));
+  return errorPage('Not found', 'ui --help', empty('There is no such page', 'Choose one from the menu.'));
 }
 
 /** The whole page. */

@@ -19,10 +19,12 @@ const frame = (...children: View[]): View =>
 const needsLink = ({ message }: ErrorBody): View =>
   empty('Open the web UI with a new link', message, IS_HOSTED ? 'n3xctl user link' : 'n3xctl ui');
 
-/** Says why the page stays closed. */
-export const closedDoor = (error: unknown): View => frame(needsLink(problemOf(error)));
+/** Renders the page that explains why the browser has no session. */
+export const noSessionPage = (error: unknown): View => frame(needsLink(problemOf(error)));
 
-/** Uses a link only after a click, because some previews of links run scripts. */
+/**
+ * The login page of an invitation link. It uses the link only after a click, because some link previews run scripts.
+ */
 export function Login({ invitation }: { invitation: string }): View {
   const [problem, setProblem] = useState<ErrorBody>();
   const [isBusy, setBusy] = useState(false);

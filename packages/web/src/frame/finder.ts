@@ -8,7 +8,7 @@ import { vms } from '../live/vms.ts';
 import { closeDialog, openDialog } from '../parts/dialog.ts';
 import { dim, type View } from '../parts/elements.ts';
 import { matcher } from '../parts/words.ts';
-import { isOpen, SECTIONS } from './sections.ts';
+import { mayOpen, SECTIONS } from './sections.ts';
 
 const RESULTS_MAX = 10;
 /** Words that lead to a tab, as in `logs web`. */
@@ -33,7 +33,7 @@ function Finder(): View {
   const matches = matcher(text);
   const exact = ({ title }: { title: string }) => Number(words.includes(title.toLowerCase()));
   const results = [
-    ...SECTIONS.filter(isOpen).map(({ title, path }) => ({ title, kind: 'page', path })),
+    ...SECTIONS.filter(mayOpen).map(({ title, path }) => ({ title, kind: 'page', path })),
     ...objects('host', useCell(cluster).data?.hosts),
     ...objects('vm', useCell(vms).data),
     ...objects('rollout', useCell(rollouts).data?.items),

@@ -1,11 +1,11 @@
-/** The keyboard. */
+/** Keyboard shortcuts, and their help dialog. */
 import { h } from 'preact';
 import { closeDialog, openDialog } from '../parts/dialog.ts';
 import { box, button } from '../parts/elements.ts';
 import { openFinder } from './finder.ts';
 
-/** Speech input can trigger single keys by accident, so a user can turn them off. */
-const OFF = 'n3x-keys-off';
+/** The localStorage key that turns single-key shortcuts off. Speech input can trigger them by accident. */
+const KEYS_OFF_KEY = 'n3x-keys-off';
 
 const HELP = [
   ['/', 'Filter the list on this page'],
@@ -21,7 +21,7 @@ const HELP = [
 
 /** Lists the keys. */
 export function openHelp(): void {
-  const onChange = () => localStorage.setItem(OFF, localStorage.getItem(OFF) ? '' : 'yes');
+  const onChange = () => localStorage.setItem(KEYS_OFF_KEY, localStorage.getItem(KEYS_OFF_KEY) ? '' : 'yes');
   openDialog(
     'Keys',
     h(
@@ -34,7 +34,7 @@ export function openHelp(): void {
       h(
         'label',
         null,
-        h('input', { type: 'checkbox', defaultChecked: !localStorage.getItem(OFF), onChange }),
+        h('input', { type: 'checkbox', defaultChecked: !localStorage.getItem(KEYS_OFF_KEY), onChange }),
         'Use single keys',
       ),
       h('a', { href: '/assets/licenses.txt', target: '_blank' }, 'Licenses'),
@@ -43,8 +43,10 @@ export function openHelp(): void {
   );
 }
 
-/** Moves the focus to the link of another row. A long table scrolls, and so draws the next rows. */
-function step(by: number): void {
+/**
+ * Moves the focus by this many table rows. It also scrolls to the row, which makes a long table render its next rows.
+ */
+function moveRowFocus(by: number): void {
   const rows = [...document.querySelectorAll('main tbody tr:has(a)')];
   const at = rows.findIndex((row) => row.contains(document.activeElement));
   const row = rows[at < 0 ? 0 : at + by];
@@ -60,15 +62,15 @@ const KEYS: Readonly<Record<string, () => void>> = {
   },
   ':': openFinder,
   '?': openHelp,
-  j: () => step(1),
-  k: () => step(-1),
+  j: () => moveRowFocus(1),
+  k: () => moveRowFocus(-1),
   x: () => document.activeElement?.closest('tr')?.querySelector('input')?.click(),
 };
 
 function commandFor({ key, target, ctrlKey, metaKey, altKey }: KeyboardEvent): (() => void) | undefined {
   if (!(target instanceof HTMLElement) || target.closest('dialog, .console, .display') || altKey) return undefined;
   if (ctrlKey || metaKey) return key === 'k' ? openFinder : undefined;
-  if (!target.matches('[type=search]')) return localStorage.getItem(OFF) ? undefined : KEYS[key];
+  if (!target.matches('[type=search]')) return localStorage.getItem(KEYS_OFF_KEY) ? undefined : KEYS[key];
   if (key === 'Escape') return () => target.blur();
   return key === 'Enter' || key === 'ArrowDown' ? KEYS['j'] : undefined;
 }

@@ -7,10 +7,10 @@ import { cluster } from '../live/cluster.ts';
 import { vms } from '../live/vms.ts';
 import { box, button, type View } from '../parts/elements.ts';
 import { hostState, isTroubled } from '../parts/objects.ts';
-import { figure } from '../parts/words.ts';
+import { formatNumber } from '../parts/words.ts';
 import { openFinder } from './finder.ts';
 import { openHelp } from './keys.ts';
-import { isOpen, SECTIONS, type Section } from './sections.ts';
+import { mayOpen, SECTIONS, type Section } from './sections.ts';
 import { useUnusedPaths } from './unused.ts';
 
 const THEMES = ['auto', 'dark', 'light'];
@@ -33,7 +33,7 @@ export function Menu({ current }: { current: Section | undefined }): View {
     '/hosts': status?.hosts.filter((host) => hostState(host)[0] === 'bad').length,
   };
   const unused = useUnusedPaths();
-  const listed = SECTIONS.filter((one) => isOpen(one) && (one === current || !unused.includes(one.path)));
+  const listed = SECTIONS.filter((one) => mayOpen(one) && (one === current || !unused.includes(one.path)));
   useLayoutEffect(() => {
     // On a phone the menu is one line that scrolls.
     const chosen = document.querySelector<HTMLElement>('.menu [aria-current=page]');
@@ -48,7 +48,7 @@ export function Menu({ current }: { current: Section | undefined }): View {
       h('svg', { viewBox: '0 0 16 16', 'aria-hidden': true }, h('path', { d: icon })),
       title,
       amount > 0 &&
-        h('span', { class: 'badge warn', role: 'img', 'aria-label': `${amount} with problems` }, figure(amount)),
+        h('span', { class: 'badge warn', role: 'img', 'aria-label': `${amount} with problems` }, formatNumber(amount)),
     );
   };
   return h(

@@ -1,7 +1,7 @@
 /** The sections of the page, in the order of the menu. */
 
 import type { FunctionComponent } from 'preact';
-import { governed, seesCluster } from '../live/caller.ts';
+import { governedProjects, seesCluster } from '../live/caller.ts';
 import { ClusterPage } from '../pages/cluster.ts';
 import { EventsPage } from '../pages/events/list.ts';
 import { HostPage } from '../pages/host/detail.ts';
@@ -32,7 +32,7 @@ export interface Section {
   readonly icon: string;
 }
 
-const later = (name: `${'Audit' | 'Backups' | 'Devices' | 'Users'}Page`) =>
+const lazyPage = (name: `${'Audit' | 'Backups' | 'Devices' | 'Users'}Page`) =>
   onDemand<object>(null, async () => (await import('../pages/later/pages.ts'))[name]);
 
 export const SECTIONS: readonly Section[] = [
@@ -72,11 +72,11 @@ export const SECTIONS: readonly Section[] = [
   {
     path: '/backups',
     title: 'Backups',
-    page: later('BackupsPage'),
+    page: lazyPage('BackupsPage'),
     detail: onDemand(null, async () => (await import('../pages/later/pages.ts')).BackupFilesPage),
     icon: 'M2 3h12v3H2zM3 6v7h10V6M6.5 9h3',
   },
-  { path: '/devices', title: 'Devices', page: later('DevicesPage'), icon: 'M4 6h8v8H4zM5.5 6V2h5v4' },
+  { path: '/devices', title: 'Devices', page: lazyPage('DevicesPage'), icon: 'M4 6h8v8H4zM5.5 6V2h5v4' },
   { path: '/networks', title: 'Networks', page: NetworksPage, wide: true, icon: 'M2 5h12l-3-3M14 11H2l3 3' },
   {
     path: '/events',
@@ -98,11 +98,17 @@ export const SECTIONS: readonly Section[] = [
   {
     path: '/users',
     title: 'Users',
-    page: later('UsersPage'),
+    page: lazyPage('UsersPage'),
     governs: true,
     icon: 'M5 5a3 3 0 1 0 6 0a3 3 0 1 0-6 0M2.5 14c1-5 10-5 11 0',
   },
-  { path: '/audit', title: 'Audit', page: later('AuditPage'), governs: true, icon: 'M3 2h10v12H3zM6 5h4M6 8h4M6 11h2' },
+  {
+    path: '/audit',
+    title: 'Audit',
+    page: lazyPage('AuditPage'),
+    governs: true,
+    icon: 'M3 2h10v12H3zM6 5h4M6 8h4M6 11h2',
+  },
   { path: '/settings', title: 'Settings', page: SettingsPage, icon: 'M2 5h12M2 11h12M6 3v4M10 9v4' },
   // The menu has these only while they are in use. They are last, so that no other entry moves.
   {
@@ -125,5 +131,5 @@ export const SECTIONS: readonly Section[] = [
 ];
 
 /** Whether the user may open a section. */
-export const isOpen = ({ wide, governs }: Section): boolean =>
-  governs ? governed().length > 0 : !wide || seesCluster();
+export const mayOpen = ({ wide, governs }: Section): boolean =>
+  governs ? governedProjects().length > 0 : !wide || seesCluster();

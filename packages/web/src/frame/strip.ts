@@ -1,4 +1,4 @@
-/** The strip at the bottom of every page: the work that runs in the cluster. */
+/** The status bar at the bottom of every page. It shows the work that runs in the cluster. */
 import { type Work, workOf } from '@n3x/cli/sdk/texts/work';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { h } from 'preact';
@@ -14,18 +14,21 @@ import { badge, dim, link, type View } from '../parts/elements.ts';
 import { objectLink, PHASES } from '../parts/objects.ts';
 import { count } from '../parts/words.ts';
 
-/** More objects with the same work are only counted. */
+/** If more objects than this have the same work, only their number is shown. */
 const NAMES_MAX = 3;
 const NOUNS: Partial<Record<Work['kind'], string>> = { vm: 'VM', vmset: 'set', backup: 'job' };
 
-/** Nobody knows a volume by its uid. */
+/** Renders a volume by its name and its VM, because users do not know uids. */
 function volumeName(uid: string, volumes: readonly VolumeView[]): View {
   const { name = uid, vm } = volumes.find((one) => one.uid === uid) ?? {};
   return [`disk ${name}`, vm && [' of ', objectLink('vm', vm)]];
 }
 
-/** Objects of one kind with the same work. A VM's own page has its details, but a move shows how far it is. */
-function objects(kind: Work['kind'], work: string, group: readonly Work[], volumes: readonly VolumeView[]): View[] {
+/**
+ * Renders the objects of one kind that have the same work. Details of VMs and sets are left to their own pages, except
+ * for the progress of a move.
+ */
+function groupView(kind: Work['kind'], work: string, group: readonly Work[], volumes: readonly VolumeView[]): View[] {
   if (group.length <= NAMES_MAX) {
     return group.flatMap(({ name, detail }) => [
       kind === 'volume' ? volumeName(name, volumes) : objectLink(kind, name),
@@ -55,7 +58,7 @@ export function Strip(): View {
         'li',
         null,
         badge('busy', work),
-        objects(kind, work, group, volumes).map((one) => one && [' ', one]),
+        groupView(kind, work, group, volumes).map((one) => one && [' ', one]),
       ),
     ),
   );

@@ -1,18 +1,24 @@
-/** The pages that most clusters never need. The search finds them always, and the menu has them while they list something. */
+/**
+ * Finds the unused ones among the pages that most clusters never need. The menu hides them while they are empty, but
+ * the search always finds them.
+ */
 import { call, LOCAL } from '../api/client.ts';
 import { may, seesCluster } from '../live/caller.ts';
 import { useCell } from '../live/cell.ts';
 import { follows } from '../live/cluster.ts';
 import { useRead, useWatched } from '../live/reading.ts';
 
-/** A refused request would add a line to the audit log. */
+/**
+ * Whether an unused join token exists. It checks the permission first, because a refused request would add a line to
+ * the audit log.
+ */
 async function hasOpenToken(signal: AbortSignal): Promise<boolean> {
   if (!(await may('token.list', {}))) return false;
   const { items } = await call('listTokens', { query: LOCAL }, signal);
   return items.some(({ state }) => state === 'open');
 }
 
-/** The paths of those that have nothing to show now. Every cluster has spent tokens, so only open ones count. */
+/** The paths of the optional pages that are empty now. Every cluster has spent tokens, so only open ones count. */
 export function useUnusedPaths(): string[] {
   const isUsed = {
     '/follows': useCell(follows).data?.items.length,

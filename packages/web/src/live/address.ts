@@ -1,4 +1,7 @@
-/** The address of the page. It holds filters and tabs too, so that a reload and the back button keep them. */
+/**
+ * The URL of the page, and navigation. The URL also holds filters and tabs, so that a reload and the back button keep
+ * them.
+ */
 import { Cell, useCell } from './cell.ts';
 
 /** The current address. */
@@ -12,7 +15,9 @@ export function go(path: string): void {
   update();
 }
 
-/** A parameter of the address, and a function that changes it. An absent one is empty. */
+/**
+ * Returns a query parameter of the URL, and a function that changes it. An absent parameter reads as the empty string.
+ */
 export function useParameter(name: string): [string, (value: string) => void] {
   const set = (value: string) => {
     const url = new URL(address.value);

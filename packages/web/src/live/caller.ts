@@ -12,6 +12,7 @@ export async function identify(): Promise<void> {
   caller = await call('whoami', { timeoutMs: 2000 }).catch(() => undefined);
 }
 
+/** Whether roles limit the user. They do not for the socket, and an unknown user is treated as unlimited. */
 function isLimited(): boolean {
   return caller !== undefined && caller.principal !== 'socket';
 }
@@ -22,7 +23,7 @@ export function seesCluster(): boolean {
 }
 
 /** The projects whose users and audit log the user sees. An empty name stands for the whole cluster. */
-export function governed(): string[] {
+export function governedProjects(): string[] {
   if (!isLimited()) return [''];
   return (caller?.grants ?? [])
     .flatMap(({ role, project = '' }) => (role === 'admin' || role === 'owner' ? [project] : []))
@@ -36,8 +37,8 @@ export interface Target {
   readonly anywhere?: true;
 }
 
-/** Open questions. The rows of a table often ask the same one. */
-const asked = new Map<string, Promise<boolean>>();
+/** The permission checks in flight. The rows of a table often ask the same question. */
+const inFlight = new Map<string, Promise<boolean>>();
 
 /** Whether the user's roles allow an action. */
 export async function may(action: string, { project, name, anywhere }: Target): Promise<boolean> {
@@ -45,11 +46,11 @@ export async function may(action: string, { project, name, anywhere }: Target): 
   if (anywhere) return (await Promise.all((caller?.grants ?? []).map((grant) => may(action, grant)))).includes(true);
   const key = [action, project, name].join();
   const answer =
-    asked.get(key) ??
+    inFlight.get(key) ??
     call('can', { query: { action, project, name } })
       .then(({ allowed }) => allowed)
-      .finally(() => asked.delete(key));
-  asked.set(key, answer);
+      .finally(() => inFlight.delete(key));
+  inFlight.set(key, answer);
   return answer;
 }
 

@@ -1,4 +1,4 @@
-/** Values that several parts of the page follow. */
+/** Observable values that several parts of the page share. */
 import { useLayoutEffect, useState } from 'preact/hooks';
 
 /** A value with listeners. */
@@ -14,7 +14,7 @@ export class Cell<T> {
     return this.#value;
   }
 
-  /** Tells the listeners, if the value differs. */
+  /** Sets the value, and notifies the listeners if it has changed. */
   set(value: T): void {
     if (value === this.#value) return;
     this.#value = value;

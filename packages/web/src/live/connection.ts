@@ -1,9 +1,9 @@
-/** This tab's end of the shared watch, and its clock. Both rest while the tab is hidden. */
+/** This tab's connection to the watch that all tabs share, and the tab's clock. Both pause while the tab is hidden. */
 import type { ErrorBody } from '@n3x/core/base/errors';
 import { IS_HOSTED } from '../api/request.ts';
 import { session } from '../api/session.ts';
 import { Cell } from './cell.ts';
-import { type Change, type News, PRESENCE_MS, type Presence, SharedWatch } from './shared-watch.ts';
+import { type Change, PRESENCE_MS, type Presence, SharedWatch, type WatchMessage } from './shared-watch.ts';
 
 /** Whether somebody can see this tab. */
 export const visible = new Cell(!document.hidden);
@@ -29,7 +29,7 @@ function openPort(): MessagePort {
 /** Joins the shared watch. Call it once, when the session is open. Resolves when the watch has opened or failed. */
 export function connect(): Promise<unknown> {
   const port = openPort();
-  port.onmessage = ({ data }: MessageEvent<News>) => {
+  port.onmessage = ({ data }: MessageEvent<WatchMessage>) => {
     if (data.type === 'changes') return changes.set(data.changes);
     outage.set(data.type === 'down' ? data.problem : undefined);
     if (data.type === 'open') epoch.set(epoch.value + 1);
@@ -43,7 +43,7 @@ export function connect(): Promise<unknown> {
   addEventListener('pagehide', () => report(false));
   setInterval(() => report(!document.hidden), PRESENCE_MS);
   report(!document.hidden);
-  // A read before the watch would have to be repeated.
+  // Callers wait for the watch, because a read before it opens would have to be repeated.
   return new Promise((resolve) => {
     port.addEventListener('message', resolve, { once: true });
     setTimeout(resolve, PRESENCE_MS);

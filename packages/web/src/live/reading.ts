@@ -1,4 +1,4 @@
-/** Reads that stay current. */
+/** Reads from the API that repeat automatically when the cluster changes. */
 import type { OperationId, RouteResult } from '@n3x/core/api/routes';
 import type { ErrorBody } from '@n3x/core/base/errors';
 import type { ObjectKind } from '@n3x/core/model/object';
@@ -16,7 +16,7 @@ export interface Reading<T> {
 /** A reason to read again: a change of a kind or of one object, or a step of the clock. */
 export type Trigger = ObjectKind | `${ObjectKind}/${string}` | 'clock';
 
-/** Shortest pause between two requests in ms. A slow request gets a longer one, to spare n3xd. */
+/** Shortest and longest pause between two requests in ms. A slow request gets a longer pause, to spare n3xd. */
 const PAUSE_MIN_MS = 500;
 const PAUSE_MAX_MS = 5000;
 /** After these errors, the last answer must not be shown any more. */
@@ -57,14 +57,14 @@ export function watch<T>(
     busy = false;
   };
   const refresh = () => {
-    // Each refusal would add a line to the audit log.
+    // Do not retry a forbidden read, because each refusal would add a line to the audit log.
     wanted = last.problem?.code !== 'N3X_FORBIDDEN';
     void run();
   };
-  const ends = [() => stopped.abort(), visible.listen(run)];
+  const cleanups = [() => stopped.abort(), visible.listen(run)];
   if (triggers.length > 0) {
     const failed = () => last.problem !== undefined && !FINAL.includes(last.problem.code);
-    ends.push(
+    cleanups.push(
       epoch.listen(refresh),
       clock.listen(() => (triggers.includes('clock') || failed()) && refresh()),
       changes.listen((batch) => {
@@ -76,7 +76,7 @@ export function watch<T>(
   return {
     refresh,
     stop: () => {
-      for (const end of ends) end();
+      for (const end of cleanups) end();
     },
   };
 }

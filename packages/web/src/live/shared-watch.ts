@@ -1,9 +1,12 @@
-/** One watch for many tabs. A browser has only six connections to an origin, so a watch per tab would block the seventh. */
+/**
+ * Shares one watch among all tabs. A browser opens only six connections to an origin, so a watch per tab would block
+ * the seventh tab.
+ */
 import type { WatchLine } from '@n3x/core/api/schemas';
 import { type ErrorBody, N3xError } from '@n3x/core/base/errors';
 import { chunksOf, problemOf, request } from '../api/request.ts';
 
-/** A visible tab repeats its message at this interval in ms, because a crashed tab cannot say goodbye. */
+/** A visible tab sends a heartbeat at this interval in ms, because a crashed tab cannot sign off. */
 export const PRESENCE_MS = 5000;
 /** n3xd sends a line every 10 s. A watch counts as broken after this time in ms without one. */
 const SILENCE_MS = 25_000;
@@ -12,7 +15,7 @@ const BATCH_MS = 100;
 const RETRY_MIN_MS = 250;
 const RETRY_MAX_MS = 5000;
 
-/** The message of a tab. */
+/** The heartbeat message of a tab. */
 export interface Presence {
   readonly token: string;
   readonly visible: boolean;
@@ -22,18 +25,18 @@ export interface Presence {
 export type Change = Extract<WatchLine, { kind: string }>;
 
 /** A message to the tabs. After `open`, a tab gets every change, and must read the earlier state again. */
-export type News =
+export type WatchMessage =
   | { readonly type: 'open' }
   | { readonly type: 'changes'; readonly changes: readonly Change[] }
   | { readonly type: 'down'; readonly problem: ErrorBody };
 
 /** Watches while at least one tab is visible. */
 export class SharedWatch {
-  /** The visible tabs, each with the timer that forgets it. */
+  /** The visible tabs, each with the timer that drops it if its heartbeats stop. */
   readonly #tabs = new Map<MessagePort, ReturnType<typeof setTimeout>>();
   #token = '';
   #running: AbortController | undefined;
-  #state: News | undefined;
+  #state: WatchMessage | undefined;
   #batch: Change[] = [];
 
   /** Serves a tab. */
@@ -66,7 +69,7 @@ export class SharedWatch {
     this.#state = undefined;
   }
 
-  #tell(news: News): void {
+  #broadcast(news: WatchMessage): void {
     if (news.type !== 'changes') this.#state = news;
     for (const tab of this.#tabs.keys()) tab.postMessage(news);
   }
@@ -77,7 +80,7 @@ export class SharedWatch {
       const problem = await this.#watch(stopped).catch(problemOf);
       if (stopped.aborted) return;
       pauseMs = this.#state?.type === 'open' ? RETRY_MIN_MS : Math.min(2 * pauseMs, RETRY_MAX_MS);
-      this.#tell({ type: 'down', problem });
+      this.#broadcast({ type: 'down', problem });
       await new Promise((resolve) => setTimeout(resolve, pauseMs));
     }
   }
@@ -90,7 +93,7 @@ export class SharedWatch {
     try {
       const signal = AbortSignal.any([stopped, silent.signal]);
       const response = await request(this.#token, '/v1/watch?view=brief', { signal });
-      this.#tell({ type: 'open' });
+      this.#broadcast({ type: 'open' });
       const decoder = new TextDecoder();
       let rest = '';
       for await (const chunk of chunksOf(response)) {
@@ -113,6 +116,6 @@ export class SharedWatch {
 
   #collect(change: Change): void {
     if (this.#batch.push(change) > 1) return;
-    setTimeout(() => this.#tell({ type: 'changes', changes: this.#batch.splice(0) }), BATCH_MS);
+    setTimeout(() => this.#broadcast({ type: 'changes', changes: this.#batch.splice(0) }), BATCH_MS);
   }
 }

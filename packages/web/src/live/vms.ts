@@ -15,7 +15,7 @@ export const byName = new Intl.Collator('en', { numeric: true }).compare;
 export const vms = new Cell<Reading<readonly VmBrief[]>>({});
 
 /** Lists the VMs as they are now, or as they were at an index. */
-export async function listBriefly(signal: AbortSignal, at?: number): Promise<{ items: VmBrief[]; index: number }> {
+export async function listVmBriefs(signal: AbortSignal, at?: number): Promise<{ items: VmBrief[]; index: number }> {
   return (await send('listVms', { query: { ...LOCAL, view: 'brief', at } }, signal)).json();
 }
 
@@ -25,8 +25,8 @@ const byKey = (items: VmBrief[]) => new Map(items.sort((a, b) => byName(a.name, 
 export function watchVms(): void {
   let known = new Map<string, VmBrief>();
   let listedAt = Number.POSITIVE_INFINITY;
-  /** Changes that arrive during a list. They may be newer than its answer. */
-  let overtaking: (readonly Change[])[] | undefined;
+  /** Changes that arrive while a list request is in flight. They may be newer than its answer. */
+  let changesDuringList: (readonly Change[])[] | undefined;
   const hostStates = new Map<string, string>();
 
   const apply = (batch: readonly Change[]): boolean => {
@@ -41,23 +41,24 @@ export function watchVms(): void {
     return news.length > 0;
   };
   const list = async (signal: AbortSignal) => {
-    overtaking = [];
+    changesDuringList = [];
     try {
-      const { items, index } = await listBriefly(signal);
+      const { items, index } = await listVmBriefs(signal);
       known = byKey(items);
       listedAt = index;
-      apply(overtaking.flat());
+      apply(changesDuringList.flat());
       return true;
     } finally {
-      overtaking = undefined;
+      changesDuringList = undefined;
     }
   };
-  // A VM is lost when its host is, without a change of its own. A user who sees no hosts has to ask again.
+  // A VM becomes lost with its host, without a change of its own. Users who see no changes of hosts therefore poll on
+  // the clock.
   const { refresh } = watch(list, [seesCluster() ? 'policy' : 'clock'], ({ data, problem }) =>
     vms.set({ data: data ? [...known.values()] : undefined, problem }),
   );
   changes.listen((batch) => {
-    overtaking?.push(batch);
+    changesDuringList?.push(batch);
     if (apply(batch)) vms.set({ data: [...known.values()] });
     for (const change of batch.filter(({ kind }) => kind === 'host')) {
       const host = change.type === 'changed' ? (change.object as HostView) : undefined;

@@ -1,4 +1,4 @@
-/** The first page: whether all is well, and what needs attention. */
+/** The start page: the health of the cluster, and what needs attention. */
 import type { VmBrief } from '@n3x/core/api/brief';
 import type { Coverage } from '@n3x/core/api/forecast-routes';
 import type { ClusterStatus, HostView } from '@n3x/core/api/schemas';
@@ -17,10 +17,10 @@ import { age, badge, box, card, dim, link, notice, type View } from '../parts/el
 import { hostState, objectLink } from '../parts/objects.ts';
 import { loaded, page, prose } from '../parts/page.ts';
 import { table } from '../parts/table.ts';
-import { count, figure, sentence, some } from '../parts/words.ts';
+import { count, formatNumber, sentence, some } from '../parts/words.ts';
 import { backupSummary, Storage } from './data-summary.ts';
 import { LastEvents } from './events/table.ts';
-import { rooms } from './host/rooms.ts';
+import { hostMemoryTable } from './host/rooms.ts';
 import { createButton, noVms } from './vm/list.ts';
 
 /** Maximum number of hosts that are drawn. */
@@ -38,7 +38,7 @@ function objectOf(warning: Warning): View {
   return code.startsWith('Vm') ? link(`/vms?state=${stateOf(warning)}`, `All ${stateOf(warning)} VMs`) : dim('others');
 }
 
-function attention({ items }: { readonly items: readonly Warning[] }): View {
+function warningsTable({ items }: { readonly items: readonly Warning[] }): View {
   return table({
     label: 'Needs attention',
     rows: items,
@@ -53,6 +53,7 @@ function attention({ items }: { readonly items: readonly Warning[] }): View {
   });
 }
 
+/** Renders the notice that sums up the quorum, the hosts that are down, and the failover forecast. */
 function verdict(
   { hosts, quorum: { voters, needed, reachable, note } }: ClusterStatus,
   coverage: Coverage | undefined,
@@ -73,7 +74,8 @@ function verdict(
   );
 }
 
-function figures(all: readonly VmBrief[], hosts: readonly HostView[] | undefined): View {
+/** Renders the tiles with the totals of hosts, VMs, vCPUs and memory. */
+function totalsTiles(all: readonly VmBrief[], hosts: readonly HostView[] | undefined): View {
   const tile = (title: string, value: string, total?: string) =>
     box('card', dim(title), box('', h('b', null, value), total && dim(` of ${total}`)));
   const up = hosts?.filter((host) => host.reachable);
@@ -87,14 +89,14 @@ function figures(all: readonly VmBrief[], hosts: readonly HostView[] | undefined
   };
   return box(
     'figures',
-    hosts && tile('Hosts up', figure(up?.length ?? 0), figure(hosts.length)),
-    tile('VMs running', figure(all.filter((vm) => vm.phase === 'running').length), figure(all.length)),
-    resource('vCPUs assigned', 'vcpu', figure),
+    hosts && tile('Hosts up', formatNumber(up?.length ?? 0), formatNumber(hosts.length)),
+    tile('VMs running', formatNumber(all.filter((vm) => vm.phase === 'running').length), formatNumber(all.length)),
+    resource('vCPUs assigned', 'vcpu', formatNumber),
     resource('Memory assigned', 'memoryMib', roughSizeMib),
   );
 }
 
-/** The page. A user with roles in projects only sees their VMs and events. */
+/** The page. A user who has only project roles sees only those projects' VMs and events. */
 export function ClusterPage(): View {
   const reading = useCell(cluster);
   const warnings = useRead('listWarnings', { query: LOCAL }, [
@@ -112,14 +114,14 @@ export function ClusterPage(): View {
   const content = (all: readonly VmBrief[], status?: ClusterStatus) => [
     // The frame reports a lost quorum or connection.
     isLive && status?.leader && status.quorum.reachable >= status.quorum.needed && verdict(status, coverage.data),
-    figures(all, status?.hosts),
+    totalsTiles(all, status?.hosts),
     all.length === 0 && box('card', noVms()),
-    card('Needs attention', null, loaded(warnings, attention)),
+    card('Needs attention', null, loaded(warnings, warningsTable)),
     status &&
       card(
         'Hosts',
         link('/hosts', status.hosts.length > HOSTS_SHOWN ? `All ${status.hosts.length} hosts` : 'All hosts'),
-        rooms(status.hosts.slice(0, HOSTS_SHOWN), all),
+        hostMemoryTable(status.hosts.slice(0, HOSTS_SHOWN), all),
       ),
     box('columns', status && h(Storage, { hosts: status.hosts }), backupSummary(all)),
     h(LastEvents, { about: undefined }),

@@ -7,12 +7,14 @@ import { useRead } from '../live/reading.ts';
 import { age, badge, card, dim, fields, link, meter, type View } from '../parts/elements.ts';
 import { objectLink } from '../parts/objects.ts';
 import { table } from '../parts/table.ts';
-import { bytes, figure } from '../parts/words.ts';
+import { bytes, formatNumber } from '../parts/words.ts';
 
 /** Maximum number of pools and of names of VMs that are shown. */
 const POOLS_SHOWN = 8;
 const NAMES_SHOWN = 5;
-/** A larger cluster is measured once, because each measurement asks all hosts. */
+/**
+ * With more hosts than this, usage is measured once instead of periodically, because each measurement asks all hosts.
+ */
 const HOSTS_WATCHED = 20;
 
 /** The fullest pools. The hosts measure their disks, where snapshots and other files count too. */
@@ -27,7 +29,7 @@ export function Storage({ hosts }: { hosts: readonly HostView[] }): View {
   const isCut = pools.length > POOLS_SHOWN;
   const urgency = ({ failure, share }: (typeof pools)[number]) => (failure ? 2 : share);
   return card(
-    isCut ? `Storage: the fullest of ${figure(pools.length)} pools` : 'Storage',
+    isCut ? `Storage: the fullest of ${formatNumber(pools.length)} pools` : 'Storage',
     link('/volumes', 'All volumes'),
     table({
       label: 'Pools',
@@ -51,7 +53,7 @@ function names(vms: readonly VmBrief[]): View {
   const links = vms
     .slice(0, NAMES_SHOWN)
     .map(({ name }, at) => [at > 0 && ', ', link(`/vms/${name}?tab=backups`, name)]);
-  return vms.length > 0 && [links, vms.length > NAMES_SHOWN && ` and ${figure(vms.length - NAMES_SHOWN)} more`];
+  return vms.length > 0 && [links, vms.length > NAMES_SHOWN && ` and ${formatNumber(vms.length - NAMES_SHOWN)} more`];
 }
 
 /** Which VMs have a backup, and how old those are. */
@@ -69,7 +71,7 @@ export function backupSummary(all: readonly VmBrief[]): View {
     withData.length === 0
       ? h('p', null, dim('No VM has a disk to back up.'))
       : fields({
-          'VMs with a backup': meter(saved.length, withData.length, figure, 'good'),
+          'VMs with a backup': meter(saved.length, withData.length, formatNumber, 'good'),
           'Last one failed': having('failed'),
           Overdue: having('late'),
           'Never backed up': names(withData.filter(({ backup }) => backup?.atMs === null)),

@@ -1,4 +1,4 @@
-/** The way to the files in a backup or a snapshot. */
+/** The button that opens the files of a backup or a snapshot. */
 import type { RouteQuery } from '@n3x/core/api/routes';
 import { h } from 'preact';
 import { go } from '../live/address.ts';
@@ -7,18 +7,18 @@ import { button, type View } from '../parts/elements.ts';
 import { projectTarget } from '../parts/objects.ts';
 
 /** A path in a backup or a snapshot. */
-export type Place = RouteQuery<'getBackupFile'>;
+export type FileLocation = RouteQuery<'getBackupFile'>;
 
-/** The address of its page. */
-export function filesAddress({ backup, ...rest }: Place & { offset?: number }): string {
+/** The URL of the page that shows this path. */
+export function filesAddress({ backup, ...rest }: FileLocation & { offset?: number }): string {
   const given = Object.entries(rest).flatMap(([name, value]) => (value ? [[name, String(value)]] : []));
   return `/backups/${backup}?${new URLSearchParams(given)}`;
 }
 
-function FilesButton({ vm, place }: { vm: string; place: Place }): View {
+function FilesButton({ vm, place }: { vm: string; place: FileLocation }): View {
   return useMay('backup.download', projectTarget(vm)) && button('Files', () => go(filesAddress(place)));
 }
 
 /** The button, if the user may read the files of this VM. */
-export const filesButton = (vm: string, source: Omit<Place, 'path'>): View =>
+export const filesButton = (vm: string, source: Omit<FileLocation, 'path'>): View =>
   h(FilesButton, { vm, place: { ...source, path: '/' } });

@@ -10,7 +10,7 @@ import type { View } from '../parts/elements.ts';
 import { loadStyle } from '../parts/on-demand.ts';
 
 /** A button and its form. */
-export interface Opener {
+export interface FormButtonProps {
   readonly label: string;
   /** What it acts on, for a screen reader that finds the same label in many rows. */
   readonly about?: string;
@@ -18,18 +18,18 @@ export interface Opener {
   readonly needs: string;
   readonly target?: Target;
   readonly primary?: boolean;
-  /** Makes it a switch in this position. Its form asks before anything changes. */
+  /** Renders the button as a switch in this position. Nothing changes until its form is submitted. */
   readonly isOn?: boolean;
   form(forms: typeof Forms): Form | Promise<Form>;
 }
 
 let hasStyle = false;
 
-function FormButton({ label, about, needs, target, primary, isOn, form }: Opener): View {
-  const [loads, setLoads] = useState(false);
+function FormButton({ label, about, needs, target, primary, isOn, form }: FormButtonProps): View {
+  const [isLoading, setLoads] = useState(false);
   if (!useMay(needs, target)) return null;
   const onClick = async () => {
-    if (loads) return;
+    if (isLoading) return;
     setLoads(true);
     const { pathname } = location;
     try {
@@ -51,7 +51,7 @@ function FormButton({ label, about, needs, target, primary, isOn, form }: Opener
       class: primary ? 'primary' : '',
       'aria-label': about ? `${label} ${about}` : undefined,
       'aria-haspopup': 'dialog',
-      'aria-disabled': loads,
+      'aria-disabled': isLoading,
       onClick,
     },
     label,
@@ -59,4 +59,4 @@ function FormButton({ label, about, needs, target, primary, isOn, form }: Opener
 }
 
 /** The button of a form, if the user may use it. */
-export const formButton = (what: Opener): View => h(FormButton, { ...what, key: what.label });
+export const formButton = (what: FormButtonProps): View => h(FormButton, { ...what, key: what.label });

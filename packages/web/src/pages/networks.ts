@@ -10,12 +10,13 @@ import { useListing } from '../parts/listing.ts';
 import { objectLink } from '../parts/objects.ts';
 import { empty, loaded, page } from '../parts/page.ts';
 import { table } from '../parts/table.ts';
-import { figure } from '../parts/words.ts';
+import { formatNumber } from '../parts/words.ts';
 import { formButton } from './form-button.ts';
 
-function free({ free: { ipv4 = Number.POSITIVE_INFINITY, ipv6 = ipv4 } }: NetworkView): View {
+/** Shows the number of free addresses in the address family that has fewer left. */
+function freeCell({ free: { ipv4 = Number.POSITIVE_INFINITY, ipv6 = ipv4 } }: NetworkView): View {
   const least = Math.min(ipv4, ipv6);
-  return least === 0 ? badge('bad', 'full') : least > 1e9 ? 'many' : figure(least);
+  return least === 0 ? badge('bad', 'full') : least > 1e9 ? 'many' : formatNumber(least);
 }
 
 function linkText({ spec: { link } }: NetworkView): View {
@@ -30,7 +31,7 @@ function Addresses({ name }: { name: string }): View {
     ({ users, uses, releasedAddresses }) =>
       card(
         `Addresses of ${name}`,
-        uses > users.length && dim(`${figure(users.length)} VMs are listed`),
+        uses > users.length && dim(`${formatNumber(users.length)} VMs are listed`),
         table({
           label: 'Addresses',
           id: (one) => one.address,
@@ -69,14 +70,14 @@ export function NetworksPage(): View {
     primary: true,
     form: (forms) => forms.createNetwork(),
   });
-  const both = ({ spec }: NetworkView, key: 'subnet' | 'gateway') =>
+  const ofBothFamilies = ({ spec }: NetworkView, key: 'subnet' | 'gateway') =>
     [spec.ipv4?.[key], spec.ipv6?.[key]].filter(Boolean).join(', ');
   return page(
     { title: 'Networks', command: ctl('network list'), actions },
     useListing(reading, {
       label: 'Networks',
       id: (one) => one.name,
-      text: (one) => both(one, 'subnet'),
+      text: (one) => ofBothFamilies(one, 'subnet'),
       empty: empty(
         'No networks yet',
         'A network gives addresses to VMs.',
@@ -84,15 +85,15 @@ export function NetworksPage(): View {
       ),
       columns: [
         { head: 'Name', cell: (one) => link(`/networks?name=${one.name}`, one.name) },
-        { head: 'Subnet', cell: (one) => code(both(one, 'subnet')) },
-        { head: 'Gateway', cell: (one) => code(both(one, 'gateway')) },
+        { head: 'Subnet', cell: (one) => code(ofBothFamilies(one, 'subnet')) },
+        { head: 'Gateway', cell: (one) => code(ofBothFamilies(one, 'gateway')) },
         {
           head: 'Link',
           cell: linkText,
         },
         { head: 'Used', classes: 'number', cell: (one) => one.uses },
         { head: 'Held', classes: 'number', cell: (one) => one.held },
-        { head: 'Free', classes: 'number', cell: free },
+        { head: 'Free', classes: 'number', cell: freeCell },
       ],
     }),
     name && h(Addresses, { name }),

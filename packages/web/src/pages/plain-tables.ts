@@ -11,7 +11,7 @@ import { useListing } from '../parts/listing.ts';
 import { objectLink } from '../parts/objects.ts';
 import { empty, page } from '../parts/page.ts';
 import type { Column } from '../parts/table.ts';
-import { figure, some } from '../parts/words.ts';
+import { formatNumber, some } from '../parts/words.ts';
 
 const SET_STATES = { settled: 'good', stopped: 'quiet', working: 'busy', failed: 'bad', deleting: 'busy' } as const;
 
@@ -27,7 +27,7 @@ export function SetsPage(): View {
       columns: [
         { head: 'Name', cell: ({ name }) => link(`/vms?q=set=${name}`, name) },
         { head: 'State', cell: ({ state }) => badge(SET_STATES[state], state) },
-        { head: 'Ready', cell: (set) => meter(set.ready, set.replicas, figure, 'good') },
+        { head: 'Ready', cell: (set) => meter(set.ready, set.replicas, formatNumber, 'good') },
         { head: 'Up to date', classes: 'number', cell: (set) => set.updated },
         { head: 'Revision', classes: 'number', cell: (set) => set.current },
         { head: 'Waits for', classes: 'prose', cell: (set) => set.waitsFor },
@@ -52,7 +52,7 @@ export function LocksPage(): View {
       ),
       columns: [
         { head: 'Name', cell: (lock) => lock.name },
-        { head: 'Slots taken', cell: (lock) => meter(lock.holders.length, lock.slots, figure, 'busy') },
+        { head: 'Slots taken', cell: (lock) => meter(lock.holders.length, lock.slots, formatNumber, 'busy') },
         {
           head: 'Holders',
           classes: 'prose',
@@ -78,7 +78,11 @@ export function LocksPage(): View {
   );
 }
 
-function quota(head: string, key: keyof ProjectView['used'], format: (amount: number) => string): Column<ProjectView> {
+function quotaColumn(
+  head: string,
+  key: keyof ProjectView['used'],
+  format: (amount: number) => string,
+): Column<ProjectView> {
   const cell = ({ used, quotas }: ProjectView) => {
     const { maximum, guaranteed } = quotas[key] ?? {};
     const amount = used[key] ?? 0;
@@ -100,11 +104,11 @@ export function ProjectsPage(): View {
       empty: empty('You have no role in any project'),
       columns: [
         { head: 'Name', cell: ({ name }) => link(`/vms?q=project=${name}`, name) },
-        quota('VMs', 'vms', figure),
-        quota('vCPU', 'vcpu', figure),
-        quota('Memory', 'memoryMib', roughSizeMib),
-        quota('Disk', 'diskMib', roughSizeMib),
-        quota('Snapshots', 'snapshotMib', roughSizeMib),
+        quotaColumn('VMs', 'vms', formatNumber),
+        quotaColumn('vCPU', 'vcpu', formatNumber),
+        quotaColumn('Memory', 'memoryMib', roughSizeMib),
+        quotaColumn('Disk', 'diskMib', roughSizeMib),
+        quotaColumn('Snapshots', 'snapshotMib', roughSizeMib),
       ],
     }),
   );

@@ -8,7 +8,7 @@ import type { View } from '../parts/elements.ts';
 import { projectTarget } from '../parts/objects.ts';
 import { bytes, some } from '../parts/words.ts';
 
-/** For one VM, or for all. It is absent while there are no such volumes. */
+/** Deletes the replaced volumes of `vm`, or of all VMs if it is undefined. Renders nothing while there are none. */
 export function Prune({ vm }: { vm: string | undefined }): View {
   const { data } = useRead('listVolumes', { query: LOCAL }, ['volume', 'vm']);
   const all = data?.items ?? [];

@@ -1,6 +1,6 @@
-/** The list of rollouts, and the page of one. */
+/** The page that lists the rollouts, and the detail page of one rollout. */
 
-import { hostsThrough } from '@n3x/cli/sdk/texts/work';
+import { countFinishedHosts } from '@n3x/cli/sdk/texts/work';
 import type { RolloutDetail, RolloutHostView, RolloutView } from '@n3x/core/api/rollout-routes';
 import { h } from 'preact';
 import { call, LOCAL, send } from '../api/client.ts';
@@ -47,11 +47,14 @@ const STEPS: Readonly<Record<RolloutHostView['step'], Tone>> = {
   skipped: 'warn',
 };
 
-/** A rollout is also done when its last host has failed. */
+/**
+ * Returns the badge colour. A rollout can be done although hosts failed, rolled back or were skipped, so that is a
+ * warning.
+ */
 const toneOf = ({ state, steps }: RolloutView) =>
   state === 'done' && (steps.returned || steps.failed || steps.skipped) ? 'warn' : ROLLOUT_STATES[state];
-const stateOf = (rollout: RolloutView) => badge(toneOf(rollout), rollout.state);
-const progress = (rollout: RolloutView) => meter(hostsThrough(rollout), rollout.total, String, toneOf(rollout));
+const stateBadge = (rollout: RolloutView) => badge(toneOf(rollout), rollout.state);
+const progress = (rollout: RolloutView) => meter(countFinishedHosts(rollout), rollout.total, String, toneOf(rollout));
 
 /** The list, newest first. */
 export function RolloutsPage(): View {
@@ -78,7 +81,7 @@ export function RolloutsPage(): View {
         ),
         columns: [
           { head: 'Name', cell: (one) => objectLink('rollout', one.name) },
-          { head: 'State', cell: stateOf },
+          { head: 'State', cell: stateBadge },
           { head: 'Hosts finished', cell: progress },
           { head: 'Action', cell: (one) => one.spec.action },
           { head: 'Age', cell: (one) => age(one.createdAtMs) },
@@ -123,7 +126,7 @@ function actions({ name, state }: RolloutView): View {
   ];
 }
 
-function plan({ spec, locked, createdAtMs, finishedAtMs }: RolloutDetail): View {
+function planCard({ spec, locked, createdAtMs, finishedAtMs }: RolloutDetail): View {
   return card(
     'Plan',
     null,
@@ -159,7 +162,7 @@ export function RolloutPage({ name }: { name: string }): View {
       title: name,
       parent: ['/rollouts', 'Rollouts'],
       command: ctl('rollout status', name),
-      state: data && stateOf(data),
+      state: data && stateBadge(data),
       actions: data && actions(data),
     },
     loaded(reading, (rollout) => [
@@ -193,7 +196,7 @@ export function RolloutPage({ name }: { name: string }): View {
           button('Close', () => setHost('')),
           h(Log, { source: `${host} ${rollout.hosts.find((one) => one.host === host)?.step}`, open }),
         ),
-      plan(rollout),
+      planCard(rollout),
       h(LastEvents, { about: { kind: 'rollout', name } }),
     ]),
   );

@@ -23,7 +23,7 @@ const STATES = {
 /** Maximum number of snapshots in the table. */
 const SHOWN = 50;
 
-/** The problems of the replicas of a VM, in one text. It is empty without any. */
+/** Joins the problems of a VM's replicas into one string, which is empty if there are none. */
 export function replicaProblems(replicas: ReplicasView | undefined): string {
   const ofHosts = (replicas?.hosts ?? []).map(({ host, reachable, problem }) =>
     reachable ? problem && `${host}: ${problem}` : `${host} is unreachable`,
@@ -64,7 +64,10 @@ function actions(one: SnapshotView): View {
   ];
 }
 
-/** Whether a user or a schedule took it. The others serve replicas, moves and backups. */
+/**
+ * Whether the UI lists the snapshot: only if a user or a schedule took it. The others serve replicas, moves and
+ * backups.
+ */
 export const isShown = ({ purpose }: SnapshotView): boolean => purpose === 'user' || purpose === 'schedule';
 
 /** The button that takes a snapshot of a VM. */
@@ -76,7 +79,10 @@ export const snapshotButton = (vm: string): View =>
     form: (forms) => forms.snapshot(vm),
   });
 
-/** The newest snapshots that users or schedules took, of one VM or of all. The list of all is absent while it is empty. */
+/**
+ * Lists the newest snapshots that users or schedules took, of `vm` or of all VMs. The list for all VMs is hidden while
+ * it is empty.
+ */
 export function Snapshots({ vm }: { vm: string | undefined }): View {
   const { data, problem } = useRead('listSnapshots', { query: { ...LOCAL, ...(vm && { vm }) } }, ['snapshot', 'host']);
   const all = data?.items.filter(isShown) ?? [];

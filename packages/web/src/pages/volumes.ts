@@ -1,4 +1,4 @@
-/** The volumes: where the data is. */
+/** The Volumes page: each volume with its VM, host, size and replica or mirror, followed by all snapshots. */
 
 import { mirrorState } from '@n3x/cli/sdk/texts/mirror-text';
 import { isPrunable } from '@n3x/cli/sdk/texts/prunable';
@@ -37,6 +37,7 @@ export function volumeSize(volume: { name: string; sizeMib: number; usedBytes?: 
     : roughSizeMib(sizeMib);
 }
 
+/** Returns the most important remark about a volume: a problem, work in progress, or its history. */
 function note(volume: VolumeView): View {
   const { move, moveFailure, copiedFrom, replaced, restoring, replicas, mirror, standalone } = volume;
   const formerVm = standalone ? null : volume.formerVm;

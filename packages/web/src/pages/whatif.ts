@@ -1,4 +1,4 @@
-/** What would happen if a host died or were drained now. */
+/** The What if page, which forecasts what would happen if a host died or were drained now. */
 import { buildsWarning, runnerText } from '@n3x/cli/sdk/texts/standby-text';
 import type { HostForecast } from '@n3x/core/api/forecast-routes';
 import { roughSizeMib } from '@n3x/core/model/quantity';
@@ -11,20 +11,20 @@ import { age, badge, box, card, choice, dim, link, meter, notice, type View } fr
 import { objectLink } from '../parts/objects.ts';
 import { empty, loaded, page } from '../parts/page.ts';
 import { table } from '../parts/table.ts';
-import { figure, sentence } from '../parts/words.ts';
+import { formatNumber, sentence } from '../parts/words.ts';
 
 const VERDICTS = { quorum: 'bad', uncovered: 'bad', bound: 'warn', covered: 'good' } as const;
-const WORDS = { quorum: 'no quorum', uncovered: 'no capacity', bound: 'VMs wait', covered: 'covered' };
+const VERDICT_LABELS = { quorum: 'no quorum', uncovered: 'no capacity', bound: 'VMs wait', covered: 'covered' };
 const OUTCOMES = { moves: 'good', down: 'bad', stays: 'warn' } as const;
 
-const basis = ({ index, atMs }: { index: number; atMs: number }) =>
+const basisRemark = ({ index, atMs }: { index: number; atMs: number }) =>
   box(
     'remark',
     `This forecast changes nothing. It is about the state at index ${index}, read `,
     age(atMs, ' ago'),
     '.',
   );
-const sentences = (all: readonly string[]) =>
+const bulletList = (all: readonly string[]) =>
   all.length > 0 &&
   h(
     'ul',
@@ -32,7 +32,7 @@ const sentences = (all: readonly string[]) =>
     all.map((one) => h('li', null, one)),
   );
 
-function answer(forecast: HostForecast): View {
+function forecastView(forecast: HostForecast): View {
   const { verdict, summary, vms, counts, hosts, tight, assumed } = forecast;
   const unready = buildsWarning(vms);
   return [
@@ -40,7 +40,7 @@ function answer(forecast: HostForecast): View {
     unready && notice('warn', 'A failover would need a build', unready),
     card(
       'VMs',
-      counts.total > vms.length && dim(`the first ${figure(vms.length)} of ${figure(counts.total)}`),
+      counts.total > vms.length && dim(`the first ${formatNumber(vms.length)} of ${formatNumber(counts.total)}`),
       table({
         label: 'Affected VMs',
         rows: vms,
@@ -63,7 +63,7 @@ function answer(forecast: HostForecast): View {
       card(
         'Afterwards',
         null,
-        sentences(tight),
+        bulletList(tight),
         table({
           label: 'Hosts afterwards',
           rows: hosts,
@@ -75,7 +75,7 @@ function answer(forecast: HostForecast): View {
           ],
         }),
       ),
-    card('Assumptions', null, sentences(assumed), basis(forecast)),
+    card('Assumptions', null, bulletList(assumed), basisRemark(forecast)),
   ];
 }
 
@@ -94,7 +94,7 @@ function OneHost({ name }: { name: string }): View {
   );
   return page(
     { title: name, parent: ['/whatif', 'What if'], state, command: ctl('whatif host', name, event, '--quick') },
-    loaded(reading, answer),
+    loaded(reading, forecastView),
   );
 }
 
@@ -117,14 +117,17 @@ function AllHosts(): View {
             { head: 'Host', cell: ({ host }) => link(`/whatif?host=${host}`, host), sort: (one) => one.host },
             {
               head: 'Verdict',
-              cell: ({ verdict }) => badge(VERDICTS[verdict], WORDS[verdict]),
+              cell: ({ verdict }) => badge(VERDICTS[verdict], VERDICT_LABELS[verdict]),
               sort: (one) => Object.keys(VERDICTS).indexOf(one.verdict),
             },
-            { head: 'VMs that run again', cell: ({ counts }) => meter(counts.moves, counts.total, figure, 'good') },
+            {
+              head: 'VMs that run again',
+              cell: ({ counts }) => meter(counts.moves, counts.total, formatNumber, 'good'),
+            },
             { head: 'Forecast', classes: 'prose', cell: (one) => one.summary },
           ],
         }),
-        basis(coverage),
+        basisRemark(coverage),
       ),
     ]),
   );

@@ -7,30 +7,33 @@ import { type Target, useMay } from '../live/caller.ts';
 import { command, ctl } from './command.ts';
 import { announce, closeDialog, openDialog } from './dialog.ts';
 import { box, button, type View } from './elements.ts';
-import { count, figure, some } from './words.ts';
+import { count, formatNumber, some } from './words.ts';
 
-/** Requests at the same time. The other connections of the browser stay free for reads. */
+/** Maximum number of concurrent requests. The browser's other connections stay free for reads. */
 const PARALLEL = 3;
 /** Maximum number of names in a command, and of failures in a message. */
 const NAMES_MAX = 20;
 const FAILURES_MAX = 5;
 /** After one of these errors, the other requests would fail too. */
-const GENERAL = ['N3X_NO_QUORUM', 'N3X_UNREACHABLE', 'N3X_UNAUTHENTICATED', 'N3X_TIMEOUT'];
+const ABORT_CODES = ['N3X_NO_QUORUM', 'N3X_UNREACHABLE', 'N3X_UNAUTHENTICATED', 'N3X_TIMEOUT'];
 
-/** A change of one or more objects. */
+/** Describes a button that sends one request for each object in `names`. */
 export interface Action {
   readonly label: string;
   /** The text of the button, if it is not the label. */
   readonly caption?: string;
-  /** What it acts on, for a screen reader that finds the same text in many rows. */
+  /** Names the object for screen readers, because many rows have a button with the same caption. */
   readonly about?: string;
   /** The permission, such as `vm.stop`. */
   readonly needs: string;
   readonly target?: Target;
   readonly names: readonly string[];
-  /** The word for one of several objects. */
+  /** The singular noun for counting the objects, such as `VM`. */
   readonly noun?: string;
-  /** Asks first. `verb` is the verb of n3xctl, and `option` is the text and the flag of a checkbox. */
+  /**
+   * If set, a dialog asks for confirmation first. `verb` is the matching n3xctl verb, and `option` is the label and the
+   * flag of a checkbox.
+   */
   readonly confirm?: {
     readonly effect: View;
     readonly verb: string;
@@ -38,7 +41,7 @@ export interface Action {
     readonly danger?: boolean;
     /** The whole command, if its arguments are not the names. */
     readonly line?: string;
-    /** The note of the answer that would only repeat `effect`. */
+    /** The code of a note in the response that is not shown, because `effect` has already said the same. */
     readonly foretells?: NoteCode | undefined;
   };
   run(name: string, option: boolean): Promise<unknown>;
@@ -50,6 +53,10 @@ function titleOf({ label, names, noun = 'object' }: Action): string {
   return `${label} ${names.length === 1 ? names[0] : count(names.length, noun)}`;
 }
 
+/**
+ * Runs the action on each object, a few at a time, and announces the outcome. `progress` gets the number of objects
+ * left.
+ */
 async function carryOut(action: Action, option: boolean, progress: (left: number) => void): Promise<void> {
   const waiting = action.names.toReversed();
   const failures: string[] = [];
@@ -60,20 +67,20 @@ async function carryOut(action: Action, option: boolean, progress: (left: number
       progress(waiting.length + 1);
       try {
         const answer: WithNotes = Object(await action.run(name, option));
-        const told = action.confirm?.foretells;
-        notes.push(...(answer.notes ?? []).filter((_, at) => !told || answer.noteCodes?.[at] !== told));
+        const hiddenCode = action.confirm?.foretells;
+        notes.push(...(answer.notes ?? []).filter((_, at) => !hiddenCode || answer.noteCodes?.[at] !== hiddenCode));
         accepted += 1;
       } catch (error) {
         const { code, message } = problemOf(error);
         failures.push(action.names.length === 1 ? message : `${name}: ${message}`);
-        if (GENERAL.includes(code)) waiting.length = 0;
+        if (ABORT_CODES.includes(code)) waiting.length = 0;
       }
     }
   };
   await Promise.all(Array.from({ length: PARALLEL }, work));
   progress(0);
   if (failures.length > 0) {
-    const outcome = accepted === 0 ? 'failed' : `only ${figure(accepted)} accepted`;
+    const outcome = accepted === 0 ? 'failed' : `only ${formatNumber(accepted)} accepted`;
     return announce('bad', `${titleOf(action)}: ${outcome}`, failures.slice(0, FAILURES_MAX));
   }
   announce(notes.length > 0 ? 'warn' : 'good', `${titleOf(action)}: accepted`, notes.slice(0, FAILURES_MAX));
@@ -124,7 +131,7 @@ function ActionButton(action: Action): View {
       onClick,
     },
     caption,
-    left > 1 && ` (${figure(left)} left)`,
+    left > 1 && ` (${formatNumber(left)} left)`,
   );
 }
 

@@ -1,4 +1,4 @@
-/** A chart of averages and peaks over time. This module brings uPlot, so load it on demand. */
+/** A chart of averages and peaks over time. This module imports uPlot, so load it on demand. */
 import type { Curve } from '@n3x/cli/sdk/texts/usage-curve';
 import { h } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
@@ -9,7 +9,7 @@ import type { View } from './elements.ts';
 const SPAN_MIN_MS = 30_000;
 const DAY_MS = 86_400_000;
 const FONT = '11px Inter, system-ui, sans-serif';
-/** The pale areas of the first and the second line. They suit both themes. */
+/** Fill colours for the peaks of the first and the second line. They suit both themes. */
 const PEAK_FILLS = ['#6b8fe838', '#e0a03c38'];
 
 /** One or two lines with the same times. The value axis reaches from 0 to `full`, or further. */
@@ -18,7 +18,7 @@ export interface ChartProps {
   readonly gaps: readonly { readonly fromMs: number; readonly toMs?: number }[];
   readonly full: number;
   format(value: number): string;
-  /** Gets the time under the pointer. */
+  /** Called with the time under the pointer. */
   point(atMs: number | undefined): void;
 }
 
@@ -36,18 +36,22 @@ function tickText(atMs: number, tickMs: number): string {
   return isDay ? dayText(atMs) : clockText(atMs, tickMs < 60_000);
 }
 
-/** The lowest of `full` times 1, 1.5, 2, 3, 4, 6 and so on that has room for `highest`. */
+/**
+ * Returns the top of the value axis: the smallest of `full` times 1, 1.5, 2, 3, 4, 6 and so on that is at least
+ * `highest`.
+ */
 function topOf(full: number, highest: number): number {
   const power = 2 ** Math.max(0, Math.floor(Math.log2(highest / full)));
   return full * power * ([1, 1.5].find((factor) => full * power * factor >= highest) ?? 2);
 }
 
-/** A value between two gaps has no line, so it gets a dot. */
-function lonely({ data }: Plot, series: number): number[] {
+/** Returns the indexes of the values that lie between two gaps. They have no line, so they are drawn as dots. */
+function isolatedPoints({ data }: Plot, series: number): number[] {
   const has = (at: number) => typeof data[series]?.[at] === 'number';
   return [...data[0]].flatMap((_, at) => (has(at) && !has(at - 1) && !has(at + 1) ? at : []));
 }
 
+/** Covers the periods in `gaps` with diagonal lines. */
 function hatch(plot: Plot, gaps: ChartProps['gaps'], colour: string): void {
   const { ctx, bbox } = plot;
   const right = bbox.left + bbox.width;
@@ -107,7 +111,7 @@ function optionsOf(
       ...curves.map((_, at) => ({ width: 0, fill: PEAK_FILLS[at] ?? '', points: { show: false } })),
       ...curves.map((_, at) => {
         const stroke = colour(at === 0 ? 'color' : 'outlineColor');
-        return { stroke, width: 1.5, points: { show: false, filter: lonely, size: 4, fill: stroke } };
+        return { stroke, width: 1.5, points: { show: false, filter: isolatedPoints, size: 4, fill: stroke } };
       }),
     ],
     hooks: {
@@ -117,7 +121,7 @@ function optionsOf(
   };
 }
 
-/** Draws the lines. The figures beside it say the same in words. */
+/** Draws the chart. It is hidden from screen readers, because the numbers beside it give the same information. */
 export function Chart(given: ChartProps): View {
   const ref = useRef<HTMLDivElement>(null);
   const plot = useRef<Plot>();

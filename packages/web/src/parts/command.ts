@@ -1,20 +1,20 @@
-/** Commands for a terminal, ready to copy. */
+/** Builds n3xctl command lines, and shows them with a Copy button. */
 import { h } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { session } from '../api/session.ts';
 import { box, type View } from './elements.ts';
 
-/** A word for a shell. Names from the address can contain anything. */
+/** Quotes a word for a shell. Names come from the URL, so they can contain anything. */
 function quoted(word: string): string {
   return /^(?!=)[\w.,:/=@%+-]+$/.test(word)
     ? word
     : `'${word.replaceAll(/(?!\n)\p{Cc}/gu, '').replaceAll("'", `'\\''`)}'`;
 }
 
-/** The line of n3xctl for this cluster. `verb` is taken as it is, and `names` are quoted. */
+/** Returns an n3xctl command line for this cluster. `verb` is inserted as it is, and `names` are quoted. */
 export function ctl(verb: string, ...names: readonly string[]): string {
   const context = session.context ? ['--context', quoted(session.context)] : [];
-  // n3xctl would look for a VM without a project in the user's own project.
+  // A name without a dot belongs to the project `default`, but n3xctl would look for it in the user's own project.
   const bare = /^(vm|image|backup|secret) /.test(verb) && names.some((name) => !name.includes('.'));
   const project = bare && (session.project ?? 'default') !== 'default' ? ['--project default'] : [];
   return ['n3xctl', ...context, ...project, verb, ...names.map(quoted)].join(' ');
@@ -31,7 +31,7 @@ function Command({ line }: { line: string }): View {
       () => setLabel('Copied'),
       () => setLabel('Cannot copy'),
     );
-  // A browser would break the line within a flag.
+  // Wrap each flag in a span, or the browser would break the line inside the flag.
   const parts = line.split(/(--[a-z-]{1,24})/).map((part, at) => (at % 2 === 0 ? part : h('span', null, part)));
   return box('command', h('code', null, parts), h('button', { type: 'button', 'aria-live': 'polite', onClick }, label));
 }

@@ -1,4 +1,4 @@
-/** Dialogs and short messages above the page. */
+/** Modal dialogs and toast messages, which are drawn on top of the page. */
 import { h } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { Cell, useCell } from '../live/cell.ts';
@@ -33,8 +33,8 @@ export function announce(tone: Tone, title: string, lines: readonly string[] = [
   if (tone !== 'bad' && tone !== 'warn') setTimeout(() => dismiss(toast), TOAST_MS);
 }
 
-/** Tells the styles how high the messages are, so that the end of the page can scroll above them. */
-function keepRoomFor(stack: HTMLElement | null): (() => void) | undefined {
+/** Keeps the CSS variable `--toasts` at the height of the toasts, so that the end of the page can scroll above them. */
+function trackToastHeight(stack: HTMLElement | null): (() => void) | undefined {
   if (stack === null) return undefined;
   const { style } = document.documentElement;
   const observer = new ResizeObserver(() => style.setProperty('--toasts', `${stack.offsetHeight}px`));
@@ -48,8 +48,8 @@ export function Overlays(): View {
   const ref = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => ref.current?.showModal(), [open]);
   const stack = useRef<HTMLDivElement>(null);
-  useLayoutEffect(() => keepRoomFor(stack.current), []);
-  // A click beside a form must not lose what the user has typed.
+  useLayoutEffect(() => trackToastHeight(stack.current), []);
+  // A click outside the dialog closes it, unless it has a form whose input would be lost.
   const onClick = ({ target }: Event) =>
     target === ref.current && !ref.current?.querySelector('.form') && closeDialog();
   return [
@@ -65,7 +65,7 @@ export function Overlays(): View {
       useCell(toasts).map((toast) =>
         h(
           'div',
-          // Without a key, the end of an earlier message would take the focus from this one.
+          // Without a key, this toast would lose the focus when an earlier one disappears.
           { class: 'toast', key: toast },
           notice(toast.tone, toast.title, ...toast.lines),
           button('Close', () => dismiss(toast)),

@@ -32,7 +32,7 @@ export function notice(tone: Tone, title: View, ...children: View[]): View {
   return box(`notice ${tone}`, h('strong', null, title), ...children.map((child) => child && box('', child)));
 }
 
-/** Names with values. Leaves out those without a value. */
+/** A list of labelled values. Entries without a value are left out. */
 export function fields(values: Readonly<Record<string, View>>): View {
   const shown = Object.entries(values).filter(([, value]) => value || value === 0);
   return h(
@@ -48,7 +48,7 @@ export function tags(values: Readonly<Record<string, string>> = {}): View {
   return all.length > 0 && box('tags', all);
 }
 
-/** A bar with its figures in words. Without a tone, it warns when it is almost full. */
+/** A bar, followed by "`used` of `total`". Without a `tone`, it takes the warning colour from 90%. */
 export function meter(used: number, total: number, format: (amount: number) => string = String, tone?: Tone): View {
   const share = total > 0 ? Math.min(1, used / total) : 0;
   const fill = h('i', { class: tone ?? (share >= 0.9 ? 'warn' : 'busy'), style: { width: `${100 * share}%` } });
@@ -71,7 +71,7 @@ export function choice<T extends string>(
   );
 }
 
-/** A search field. The key `/` leads to the first one of a page. */
+/** A search field. The key `/` focuses the first search field of a page. */
 export function search(label: string, value: string, change: (value: string) => void): View {
   const onInput = ({ currentTarget }: { currentTarget: HTMLInputElement }) => change(currentTarget.value);
   return h('input', { type: 'search', 'aria-label': label, placeholder: label, spellcheck: false, value, onInput });

@@ -1,4 +1,4 @@
-/** A list of the API as a table with a filter. */
+/** Shows a list from the API as a table with a search field. */
 import { useParameter } from '../live/address.ts';
 import type { Reading } from '../live/reading.ts';
 import { box, search, type View } from './elements.ts';

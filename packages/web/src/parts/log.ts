@@ -10,15 +10,15 @@ import { box, search, type View } from './elements.ts';
 import { loaded } from './page.ts';
 import { matcher } from './words.ts';
 
-/** The query for a log. */
+/** The query that fetches the last lines of a log, and follows it. */
 export const TAIL = { lines: 1000, follow: true } as const;
 const CHARACTERS_MAX = 200_000;
-/** Pause in ms after each part, so that a guest cannot keep the browser busy. */
+/** Pause in ms after each chunk, so that a guest cannot keep the browser busy. */
 const PAUSE_MS = 50;
-/** The filter leaves colours and carriage returns in the text. */
+/** Matches the colour codes and carriage returns that `ControlFilter` lets through. */
 const COLOURS = /(?![\n\t])\p{Cc}(\[[0-?]*m)?/gu;
 
-/** Reads the log while the tab is visible. It begins again when `source` changes. */
+/** Streams the log while the browser tab is visible. It starts again when `source` changes. */
 export function Log({
   source,
   open,
@@ -36,9 +36,9 @@ export function Log({
   useEffect(() => setReading({}), [source]);
   useEffect(() => {
     if (!shown) return undefined;
-    const left = new AbortController();
+    const aborter = new AbortController();
     const read = async () => {
-      const response = await open(left.signal);
+      const response = await open(aborter.signal);
       const controls = new ControlFilter();
       const decoder = new TextDecoder();
       let data = '';
@@ -50,8 +50,8 @@ export function Log({
         await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
       }
     };
-    read().catch((error) => left.signal.aborted || setReading(({ data }) => ({ data, problem: problemOf(error) })));
-    return () => left.abort();
+    read().catch((error) => aborter.signal.aborted || setReading(({ data }) => ({ data, problem: problemOf(error) })));
+    return () => aborter.abort();
   }, [source, shown, useCell(epoch)]);
   useLayoutEffect(() => {
     if (atEnd.current) ref.current?.scrollTo(0, ref.current.scrollHeight);

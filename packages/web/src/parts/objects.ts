@@ -32,7 +32,7 @@ export const ROLLOUT_STATES: Readonly<Record<RolloutView['state'], Tone>> = {
   aborted: 'quiet',
 };
 
-/** Whether a VM needs a person. */
+/** Whether a VM needs a person's attention. */
 export function isTroubled({ phase }: Pick<VmBrief, 'phase'>): boolean {
   return PHASES[phase] === 'bad' || PHASES[phase] === 'warn';
 }
@@ -52,14 +52,14 @@ export function hostState(host: HostView): [Tone, string] {
   return drain.outcome === 'drained' ? ['quiet', 'drained'] : ['warn', `drain ${drain.outcome}`];
 }
 
-/** A link to the page of an object. Without such a page for this user, it is just the name. */
+/** Links to the page of an object. Returns just the name if this user has no such page. */
 export function objectLink(kind: string, name: string | null | undefined): View {
   if (name && kind === 'image') return link(`/images?q=${encodeURIComponent(name)}`, name);
   const hasPage = kind === 'vm' || (['host', 'rollout', 'follow'].includes(kind) && seesCluster());
   return name && hasPage ? link(`/${kind}s/${encodeURIComponent(name)}`, name) : name;
 }
 
-/** The project of an object with this full name, as the target of an action. */
+/** Returns the project in a full object name, as the target of an action's permission check. */
 export const projectTarget = (name: string): Target => ({
   project: name.includes('.') ? name.split('.')[0] : 'default',
 });

@@ -1,4 +1,4 @@
-/** Loads big parts when they are first shown. */
+/** Loads the code and style sheets of large components when they are first shown. */
 import { type FunctionComponent, h } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { problemOf } from '../api/request.ts';

@@ -12,7 +12,7 @@ interface Head {
   readonly parent?: readonly [string, string];
   readonly state?: View;
   readonly actions?: View;
-  /** The command that shows the same. */
+  /** The n3xctl command that shows the same information. */
   readonly command: string;
 }
 
@@ -30,7 +30,7 @@ function PageHead({ title, parent, state, actions, command: line }: Head): View 
 
 export const page = (head: Head, ...children: View[]): View => box('page', h(PageHead, head), ...children);
 
-/** Says that there is nothing, and how to get something. */
+/** A placeholder for missing content. `text` and the command `line` say how to create some. */
 export function empty(title: string, text?: View, line?: string): View {
   return box('empty', h('strong', null, title), text && h('p', null, text), line && command(line));
 }
@@ -46,14 +46,16 @@ const TITLES: Partial<Record<ErrorBody['code'], string>> = {
   N3X_COMPACTED: 'The history does not reach back this far',
 };
 
-/** A message, with its commands set as code. */
+/** Renders a message, with the parts in backticks as code. */
 export const prose = (message: string): View =>
   message.split(/`([^`]+)`/).map((part, at) => (at % 2 === 0 ? part : h('code', null, part)));
 
 /** Explains why there is nothing to show. */
 export const failure = ({ code, message }: ErrorBody): View => empty(TITLES[code] ?? 'Not available', prose(message));
 
-/** Draws the answer of a read, or its state. An outdated answer stays, with a remark. */
+/**
+ * Draws the data of a read, or its loading or failure state. After a failure, earlier data stays visible with a remark.
+ */
 export function loaded<T>({ data, problem }: Reading<T>, draw: (data: T) => View): View {
   if (data !== undefined) return [draw(data), problem && box('remark', `This may be out of date: ${problem.message}`)];
   return problem === undefined ? h('div', { class: 'empty loading', 'aria-busy': true }, 'Loading…') : failure(problem);

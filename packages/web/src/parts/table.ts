@@ -1,4 +1,4 @@
-/** Tables. A long one draws only the rows in view. */
+/** Sortable tables. A *long* table has rows of fixed height, and draws only those in view. */
 import { h } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { byName } from '../live/vms.ts';
@@ -6,7 +6,7 @@ import { box, button, dim, type View } from './elements.ts';
 
 /** Height of a row of a long table in pixels, as in `styles/tables.css`. */
 const ROW_PX = 36;
-/** What a second line adds to it. */
+/** Extra height in pixels of a row with a second line. */
 const LINE_PX = 18;
 /** Rows that are drawn above and below the view. */
 const SPARE_ROWS = 10;
@@ -47,8 +47,8 @@ function sorted<Row>(rows: readonly Row[], by: Column<Row>['sort'], sign: number
   });
 }
 
-/** The distance in pixels from the first row to each row, and to the end. */
-function edgesOf<Row>(rows: readonly Row[], below: Column<Row> | undefined): number[] {
+/** Returns the offset in pixels of each row from the first, followed by the total height. */
+function rowOffsets<Row>(rows: readonly Row[], below: Column<Row> | undefined): number[] {
   const edges = [0];
   for (const row of rows) edges.push((edges.at(-1) ?? 0) + ROW_PX + (below?.cell(row) ? LINE_PX : 0));
   return edges;
@@ -66,7 +66,7 @@ function Table<Row>({ label, columns, rows, id, filter, long = rows.length > SHO
   const all = useMemo(() => sorted(rows, columns[order.column]?.sort, order.sign), [rows, order]);
   const size = long ? Math.ceil(Math.max(innerHeight, screen.height) / ROW_PX) + 2 * SPARE_ROWS : all.length;
   const below = long ? columns.find(({ classes }) => classes?.includes('below')) : undefined;
-  const edges = useMemo(() => edgesOf(all, below), [all]);
+  const edges = useMemo(() => rowOffsets(all, below), [all]);
   const top = edges.findLastIndex((edge) => edge <= topPx);
   const first = Math.max(0, Math.min(top - SPARE_ROWS, all.length - size));
   const gap = (key: string, from: number, to: number) =>

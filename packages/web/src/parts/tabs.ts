@@ -1,23 +1,23 @@
-/** The tabs of a page. Each one has its own address. */
+/** The tabs of a page. Each tab has its own URL. */
 import { h } from 'preact';
 import { useLayoutEffect } from 'preact/hooks';
 import { useParameter } from '../live/address.ts';
 import type { View } from './elements.ts';
 
-/** A tab, with the command that shows the same. */
+/** A tab, with the n3xctl command that shows the same information. */
 export interface Tab<T> {
   readonly title: string;
-  /** Its name in the address. By default that is its title in lower case. */
+  /** The tab's name in the URL. The default is its title in lower case. */
   readonly name?: string;
   readonly command: string;
-  /** Whether it gets a link only while it is chosen. */
+  /** A hidden tab appears in the bar only while it is selected. */
   readonly hidden?: boolean;
   draw(object: T): View;
 }
 
 const nameOf = <T>({ name, title }: Tab<T>): string => name ?? title.toLowerCase();
 
-/** On a phone the tabs are one line that scrolls. */
+/** The tab bar. On a phone it is one scrolling line, so it scrolls the selected tab into view. */
 function Bar({ chosen, links }: { chosen: string; links: View }): View {
   useLayoutEffect(() => {
     const link = document.querySelector<HTMLElement>('.tabs [aria-current=page]');

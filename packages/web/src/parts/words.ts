@@ -1,10 +1,11 @@
-/** Numbers and messages for people. */
+/** Formats numbers, sizes, lists and roles for display, and matches search words. */
 
-/** A number with separators. */
-export const figure = (amount: number): string => amount.toLocaleString('en');
+/** Formats a number with thousands separators. */
+export const formatNumber = (amount: number): string => amount.toLocaleString('en');
 
 /** For example `1 VM` or `2 VMs`. */
-export const count = (amount: number, noun: string): string => `${figure(amount)} ${noun}${amount === 1 ? '' : 's'}`;
+export const count = (amount: number, noun: string): string =>
+  `${formatNumber(amount)} ${noun}${amount === 1 ? '' : 's'}`;
 
 /** A size in bytes, in the units of n3xctl. */
 export function bytes(amount: number): string {
@@ -13,18 +14,22 @@ export function bytes(amount: number): string {
   return `${Number(scaled.toFixed(scaled < 100 ? 1 : 0))}${'BKMGT'[power]}`;
 }
 
-/** The first names of a list, and the number of the others. */
+/** Joins the first `limit` names, followed by "and N more" if there are others. */
 export function some(names: readonly string[], limit = 8): string {
-  return names.slice(0, limit).join(', ') + (names.length > limit ? ` and ${figure(names.length - limit)} more` : '');
+  return (
+    names.slice(0, limit).join(', ') + (names.length > limit ? ` and ${formatNumber(names.length - limit)} more` : '')
+  );
 }
 
-/** A test for texts that contain every word of a search, in any case. */
+/** Returns a predicate for strings that contain every word of `search`, ignoring case. */
 export function matcher(search: string): (text: string) => boolean {
   const words = search.toLowerCase().split(/\s+/).filter(Boolean);
   return (text) => words.every((word) => text.toLowerCase().includes(word));
 }
 
-/** Gives a summary of the API a capital letter. A host's name stays as it is. */
+/**
+ * Capitalises a summary from the API. Only known first words are changed, so that a leading host name stays as it is.
+ */
 export const sentence = (text: string): string =>
   text.replace(/^(if|the|no|every|all|to) /, (word) => word.charAt(0).toUpperCase() + word.slice(1));
 

@@ -183,9 +183,9 @@ export interface ApiBackend extends AccessHost {
   readonly history: Pick<UsageHistory, 'read'>;
   /** The real space in this host's pools. A pool that does not answer is left out. */
   poolUsage(): Promise<PoolUsage[]>;
-  /** What the guest of a VM on this host says; null without a process. Never rejects. */
+  /** What the guest of a VM on this host reports about itself; null without a process. Never rejects. */
   askGuest(vm: Vm): Promise<GuestReport | null>;
-  /** The bytes of memory that such a guest says it uses, if its balloon tells them. Never rejects. */
+  /** The bytes of memory that the guest reports as used through its balloon device, if it does. Never rejects. */
   guestMemory(vm: Vm): Promise<number | undefined>;
   /** Only on a boot server. */
   readonly netboot?: Pick<BootServer, 'machines' | 'builds'> | undefined;
@@ -194,7 +194,7 @@ export interface ApiBackend extends AccessHost {
   /** Where this host's hardware and folders are. */
   deviceHost(): DeviceHost;
   readonly power: HostPower;
-  /** Lets this host run its VMs without a quorum. False if it has one by now, or is no member. */
+  /** Lets this host run its VMs without a quorum. Returns false if it has a quorum by now, or is not a member. */
   runAlone(): Promise<boolean>;
   /** Whether this host has what its state says about an object. */
   progress(subject: ProgressSubject): Promise<HostProgress>;

@@ -34,7 +34,10 @@ export class Call<Id extends OperationId = OperationId> {
   /** Set if the request must change nothing. */
   readonly dryRun: DryRun | undefined;
   #signal: AbortSignal | undefined;
-  /** Whether the authenticator's read barrier can still stand for the first one of this request. */
+  /**
+   * Whether the authenticator has just passed a read barrier, so that the first linearizable read of this request can
+   * skip its own.
+   */
   #isCurrent: boolean;
 
   constructor(
@@ -89,8 +92,8 @@ export class Call<Id extends OperationId = OperationId> {
   }
 
   /**
-   * The state with everything committed so far. For `stale` reads, the current state without waiting, and without a leader
-   * as this host sees it.
+   * Returns the state with everything committed so far. A `stale` read gets the current state without waiting. If there
+   * is no leader, that state is adjusted to what this host sees itself.
    */
   async stateFor(consistency: 'linearizable' | 'stale'): Promise<ClusterState & { readonly cluster: Cluster }> {
     const now = this.stateNow();

@@ -1,4 +1,4 @@
-/** What the handlers of changes share. */
+/** Helpers for the handlers that change objects. */
 import type { RouteResult } from '@n3x/core/api/routes';
 import { declarationOf } from '@n3x/core/machine/collection/members';
 import { differences } from '@n3x/core/machine/state/difference';
@@ -12,7 +12,9 @@ import { vmView } from '../../views/views.ts';
 import type { Call } from './call.ts';
 import { knownVm } from './unknown-object.ts';
 
-/** The field of a command that makes it conditional, if the request is. */
+/**
+ * Returns the field `ifModifiedIndex` for a command, if the request's query has it. It makes the command conditional.
+ */
 export function condition(call: { readonly query: { readonly ifModifiedIndex?: number | undefined } }): {
   ifModifiedIndex?: number;
 } {
@@ -35,7 +37,10 @@ export async function stateBefore(call: Pick<Call, 'dryRun' | 'stateFor' | 'stat
   return call.dryRun === undefined ? call.stateNow() : await call.stateFor('linearizable');
 }
 
-/** What an answer says about a new spec of a VM or a set. A dry run says all that a plan of `apply` would. */
+/**
+ * Returns the notes for the answer to an update of a VM's or a set's spec. A dry run reports all that a plan of `apply`
+ * would, including the changed fields.
+ */
 export function updateReport(
   call: Pick<Call, 'dryRun' | 'stateNow'>,
   before: Vm | VmSet | undefined,

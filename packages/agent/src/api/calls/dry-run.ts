@@ -44,8 +44,8 @@ export class DryRun {
 }
 
 /**
- * Takes `dryRun` out of a query. Throws `N3X_INVALID`. It is no header, because an earlier n3xd would ignore that and make
- * the change.
+ * Takes `dryRun` out of a query. Throws `N3X_INVALID`. It is a query parameter, because an older n3xd would ignore an
+ * unknown header and make the change.
  */
 export function splitDryRun(route: Route, query: unknown): [DryRun | undefined, unknown] {
   if (typeof query !== 'object' || query === null || !('dryRun' in query)) return [undefined, query];

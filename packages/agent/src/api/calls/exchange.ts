@@ -16,7 +16,7 @@ export interface ApiRequest {
 /** The answer to a request. Streams write to `raw` themselves, and do not get the headers of {@link header}. */
 export class Reply {
   readonly raw: ServerResponse;
-  /** Names and values in turn. Node writes such a list much faster than the headers of `setHeader`. */
+  /** Alternating header names and values. Node writes such a list much faster than the headers of `setHeader`. */
   readonly #headers: string[] = [];
 
   constructor(raw: ServerResponse) {

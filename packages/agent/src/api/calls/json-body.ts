@@ -11,14 +11,17 @@ const JSON_MEDIA_TYPE = /^application\/json\s*(?:;|$)/i;
 /** The bodies of all other methods are ignored. */
 const METHODS_WITH_BODY: ReadonlySet<string | undefined> = new Set(['POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS']);
 
-/** Whether there is a body to read. Throws {@link UnusableRequest} if a request sends another kind than JSON to a route. */
+/**
+ * Whether there is a body to read. Throws {@link UnusableRequest} if a request sends a body other than JSON to a known
+ * route.
+ */
 export function hasJsonBody({ method, headers }: IncomingMessage, route: Route | undefined): boolean {
   if (!METHODS_WITH_BODY.has(method)) return false;
   const { 'content-type': type, 'content-length': length = '0', 'transfer-encoding': encoding } = headers;
   if (length === '0' && encoding === undefined) return false;
   if (type !== undefined && JSON_MEDIA_TYPE.test(type)) return true;
   if (route === undefined) return false;
-  // Some proxies send a missing body as no chunks.
+  // Some proxies send a missing body as an empty chunked one.
   if (type === undefined && encoding !== undefined) return true;
   throw notJson();
 }
@@ -66,14 +69,15 @@ export function readJsonBody(
     }
     done(body);
   };
-  // An idle connection keeps its last request, which must not keep the body. The stream goes on flowing, and drops the rest.
+  // Removes the listeners, so that an idle connection, which keeps its last request, does not keep the body too. The
+  // stream keeps flowing, and drops the rest.
   const release = (): void => void request.off('data', take).off('end', end);
   request.on('data', take).on('end', end);
 }
 
 function parsed(bytes: Buffer): unknown {
   const text = bytes.toString();
-  // Decoding replaces invalid bytes, which would store a damaged text.
+  // Decoding replaces invalid bytes, which would store a damaged string.
   if (text.includes('\ufffd') && !isUtf8(bytes)) throw new SyntaxError('it must be encoded as UTF-8');
   if (text.trim() === '') return undefined;
   // Some programs of Windows begin a file with a byte order mark.

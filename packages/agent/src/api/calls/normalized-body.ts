@@ -1,11 +1,14 @@
-/** Lets requests about the objects of files have other spellings, and fills in the defaults that no schema has. */
+/**
+ * Normalises the bodies of requests about objects that files can declare, before validation. It converts alternative
+ * spellings, and fills in the defaults that no schema has.
+ */
 import { normalized } from '@n3x/core/api/normalize';
 import type { OperationId } from '@n3x/core/api/routes';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { specOf } from '@n3x/core/notes/vm-change';
 import type { ApiBackend } from './backend.ts';
 
-const OF_ONE_OBJECT: ReadonlySet<OperationId> = new Set([
+const SINGLE_OBJECT_OPERATIONS: ReadonlySet<OperationId> = new Set([
   'createVm',
   'planVm',
   'putVm',
@@ -27,7 +30,7 @@ function normalizedObject(state: ClusterState | null, written: unknown, name: un
 
 /** The unchecked body of a request, as its schema should get it. `name` comes from its path. */
 export function normalizedBody(backend: ApiBackend, id: OperationId, body: unknown, name: unknown): unknown {
-  if (OF_ONE_OBJECT.has(id)) return normalizedObject(backend.state(), body, name);
+  if (SINGLE_OBJECT_OPERATIONS.has(id)) return normalizedObject(backend.state(), body, name);
   if (id !== 'planCollection' && id !== 'applyCollection') return body;
   const fields: Record<string, unknown> = Object(body);
   const { objects } = fields;

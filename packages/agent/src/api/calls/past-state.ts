@@ -31,7 +31,7 @@ function subjectsOf(state: ClusterState): Subject[] {
   });
 }
 
-/** A host's name can pass to another host, but its id cannot. */
+/** Returns a key that identifies an object over time. Hosts use their id, because a name can pass to another host. */
 function keyOf(object: Subject): string {
   return `${object.kind}/${object.kind === 'host' ? object.id : nameOf(object.kind, object)}`;
 }
@@ -45,8 +45,8 @@ async function inPieces<T>(items: Iterable<T>, each: (item: T) => void): Promise
 }
 
 /**
- * The state at `index`, without events, results and released addresses. `later` has all changes since then. `now` is read
- * before the first pause, so it may change meanwhile.
+ * Rebuilds the state at `index` by undoing `later`, which has all changes since then. The result has no events, results
+ * or released addresses. `now` is read before the first `await`, so it may change afterwards.
  */
 export async function undone(now: ClusterState, later: readonly ObjectChange[], index: number): Promise<ClusterState> {
   const objects = new Map<string, Subject>();
@@ -64,7 +64,10 @@ export async function undone(now: ClusterState, later: readonly ObjectChange[], 
   return past;
 }
 
-/** The last state in the queue. Only one is built at a time, which bounds memory and the time of a turn. */
+/**
+ * The tail of the queue of past states to build. Only one is built at a time, which bounds memory and the time of an
+ * event loop turn.
+ */
 let building: Promise<unknown> = Promise.resolve();
 
 /**
@@ -101,8 +104,9 @@ export function pastState(
 }
 
 /**
- * A role in a project does not reach an earlier project with the same name, so this removes such projects from `past`.
- * Throws `N3X_FORBIDDEN` if the request is about one of them (`asked`), or if the caller has no other project.
+ * Removes from `past` the earlier projects that had the same name as one of the caller's projects, because a role in a
+ * project does not extend to them. Throws `N3X_FORBIDDEN` if the request is about one of them (`asked`), or if the
+ * caller has no other project.
  */
 export function hideFormerProjects(caller: Caller, past: ClusterState, now: ClusterState, asked?: string): void {
   if (caller.seesIn('vm', undefined)) return;

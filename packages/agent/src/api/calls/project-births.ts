@@ -1,4 +1,4 @@
-/** Keeps the events and changes of a deleted project from the members of a later one with the same name. */
+/** Hides the events and changes of a deleted project from the members of a later project with the same name. */
 import type { ClusterEvent } from '@n3x/core/model/event';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { SubjectKind } from '@n3x/core/model/object-kinds';
@@ -19,7 +19,10 @@ export class ProjectBirths {
     }
   }
 
-  /** Whether a caller may see something of a project as of `index`. Only a role in the whole cluster reaches earlier ones. */
+  /**
+   * Whether a caller may see something of a project as of `index`. Only a cluster-wide role can see earlier projects of
+   * the same name.
+   */
   shows(caller: Caller, kind: SubjectKind, project: string | undefined, index: number): boolean {
     const isEarlier = project !== undefined && index < (this.#indexes.get(project) ?? 0);
     return caller.seesIn(kind, project) && (!isEarlier || caller.seesIn(kind, undefined));

@@ -1,6 +1,7 @@
 /**
- * The view of a host without a leader. In this situation, reachability and VM status in the replicated state come from
- * a former leader. They would show every host as up and every VM as running.
+ * Corrects the state for a host that has no leader, using what that host observes itself (its sight). Without a leader,
+ * reachability and VM status in the replicated state come from a former leader. They would show every host as up and
+ * every VM as running.
  */
 import { SEEN_FROZEN } from '@n3x/core/host/vm/lease-lost';
 import { ClusterState } from '@n3x/core/machine/state/state';
@@ -10,11 +11,14 @@ import type { Vm } from '@n3x/core/model/vm/vm';
 /** The view of the answering host. */
 export interface Sight {
   readonly hostId: number;
-  /** Its connection to another member. */
+  /** The answering host's connection to another member. */
   contact(hostId: number): { readonly connected: boolean; readonly sinceMs: number };
-  /** Since when a VM has had no process on it, by the wall clock. Null while it has one, and until the first check. */
+  /**
+   * Since when a VM has had no process on this host, by the wall clock. Null while it has one, and until the first
+   * check.
+   */
   endedSinceMs(vm: string): number | null;
-  /** Since when the process of a VM has been frozen on it, by the wall clock. Null unless it is. */
+  /** Since when the process of a VM has been frozen on this host, by the wall clock. Null if it is not frozen. */
   frozenSinceMs(vm: string): number | null;
 }
 
@@ -30,7 +34,10 @@ export function seenState(state: ClusterState, sight: Sight): ClusterState {
   return seen;
 }
 
-/** Only a leader can tell whether a host keeps up. */
+/**
+ * Returns a host with the reachability that the answering host observes. Drops `trouble`, because only a leader can
+ * tell whether a host keeps up.
+ */
 function seenHost({ trouble: _, ...host }: Host, sight: Sight): Host {
   const { connected, sinceMs } =
     host.id === sight.hostId ? { connected: true, sinceMs: host.reachableSinceMs } : sight.contact(host.id);
@@ -41,6 +48,10 @@ function seenHost({ trouble: _, ...host }: Host, sight: Sight): Host {
   return back;
 }
 
+/**
+ * Returns a VM of the answering host with a corrected status, if its process is frozen or has ended. Other VMs stay
+ * unchanged.
+ */
 function seenVm(vm: Vm, sight: Sight): Vm {
   const frozenMs = vm.assignment?.hostId === sight.hostId ? sight.frozenSinceMs(vm.name) : null;
   if (frozenMs !== null) return { ...vm, status: { ...vm.status, ...SEEN_FROZEN, sinceMs: frozenMs } };

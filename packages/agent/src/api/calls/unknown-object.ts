@@ -20,7 +20,7 @@ const NAMES_MAX = 1000;
 
 const DISCOVERED = '`n3xctl host list --discovered` shows those that do';
 
-/** Kinds that need another word, or another hint than `n3xctl KIND list`. */
+/** Kinds whose messages need a different noun, or a hint other than `n3xctl KIND list`. */
 const WORDS: { readonly [K in SubjectKind]?: { readonly word?: string; readonly hint?: (name: string) => string } } = {
   vm: { word: 'VM' },
   vmset: { word: 'set', hint: () => '`n3xctl vm sets list` shows those that do' },
@@ -61,7 +61,7 @@ export function unknownObject(state: ClusterState, kind: SubjectKind, name: stri
     return new N3xError('N3X_NOT_FOUND', message, { details: { kind, name } });
   }
   const seen = [...namesOf(state, kind)].filter((one) => caller?.sees(kind, one) !== false);
-  // All names of a project begin alike, which is no likeness.
+  // All names in a project share its prefix, so the prefix does not count towards the allowed number of typos.
   const suggestion = nearest(name, seen, name.length - name.indexOf('.') - 1);
   const word = wordFor(kind);
   const otherwise = WORDS[kind]?.hint?.(name) ?? `\`n3xctl ${kind} list\` shows those that do`;

@@ -6,7 +6,8 @@ import type { ApiBackend } from './backend.ts';
 export const LEFT_LINGER_MS = 2_000;
 
 /**
- * Calls `left` once, as soon as `vm` is deleted or on another host than `hostId`. Returns a function that stops looking.
+ * Calls `left` once, as soon as `vm` is deleted or is no longer on the host `hostId`. Returns a function that stops
+ * watching.
  */
 export function whenVmLeaves(backend: ApiBackend, vm: Vm, hostId: number, left: () => void): () => void {
   let stopped = false;

@@ -1,4 +1,7 @@
-/** Claims of machines that reboot without n3x. They are ordinary claims on the lock of the machine's group. */
+/**
+ * Gives reboot slots to FleetLock clients: machines that reboot without n3x. A slot is an ordinary claim on the lock of
+ * the machine's group.
+ */
 
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
@@ -10,7 +13,7 @@ import { newRequestId } from '../../http/request-options.ts';
 import type { ApiBackend } from '../calls/backend.ts';
 import { type FleetClient, holderOf, Problem } from './protocol.ts';
 
-/** Who asks, in events about locks. */
+/** The principal that events about these locks name. */
 const PRINCIPAL = 'fleetlock';
 /** Time limit in ms for the cluster's decision. */
 const TIMEOUT_MS = 15_000;
@@ -85,7 +88,10 @@ export class RebootSlots {
     throw new Problem(400, 'unknown_group', 'this n3xd does not have the group: add it to fleetlock.groups');
   }
 
-  /** The member that the machine is, if it names itself like one. Its vote then counts. */
+  /**
+   * The cluster's host whose name or id the client uses as its id, if any. The lock then takes that host's vote into
+   * account.
+   */
   #memberOf({ id }: FleetClient): Host | undefined {
     return [...(this.#backend.state()?.hosts() ?? [])].find((host) => host.name === id || String(host.id) === id);
   }

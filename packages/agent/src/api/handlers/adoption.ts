@@ -24,14 +24,14 @@ import { condition } from '../calls/change.ts';
 import { readInput } from '../calls/problems.ts';
 import { knownVm } from '../calls/unknown-object.ts';
 import { adoptVolumes, giveVolumesBack } from './declared-volumes.ts';
-import { elsewhere, isOfAgent, pass } from './on-host.ts';
+import { forwardTo, isAgentRefusal, remoteHost } from './on-host.ts';
 
 type HostCall = Call<'listFound'> | Call<'adoptVm'> | Call<'listOrphans'> | Call<'cleanOrphans'>;
 
 /** `GET /v1/hosts/:name/found` */
 async function listFound(call: Call<'listFound'>): Promise<RouteResult<'listFound'>> {
-  const other = await elsewhere(call, call.params.name);
-  if (other !== undefined) return (await pass(call, other)) as RouteResult<'listFound'>;
+  const other = await remoteHost(call, call.params.name);
+  if (other !== undefined) return (await forwardTo(call, other)) as RouteResult<'listFound'>;
   return { host: call.params.name, items: await call.backend.adoption.found() };
 }
 
@@ -43,6 +43,7 @@ function interfacesHere(call: HostCall): ReadonlySet<string> {
   return new Set(here.flatMap((vm) => vm.allocation.interfaceNames));
 }
 
+/** Lists the old copies on this host of volumes that have moved to another host, as far as the caller may see them. */
 function oldCopiesHere(call: HostCall): OldCopyView[] {
   const state = call.stateNow();
   return [...state.indexes.formerOn(call.backend.local().hostId ?? 0)].sort().flatMap((uid) => {
@@ -54,8 +55,8 @@ function oldCopiesHere(call: HostCall): OldCopyView[] {
 
 /** `GET /v1/hosts/:name/orphans` */
 async function listOrphans(call: Call<'listOrphans'>): Promise<RouteResult<'listOrphans'>> {
-  const other = await elsewhere(call, call.params.name);
-  if (other !== undefined) return (await pass(call, other)) as RouteResult<'listOrphans'>;
+  const other = await remoteHost(call, call.params.name);
+  if (other !== undefined) return (await forwardTo(call, other)) as RouteResult<'listOrphans'>;
   const { adoption } = call.backend;
   const items = await adoption.orphans(interfacesHere(call));
   const left = await adoption.left();
@@ -75,9 +76,9 @@ async function listOrphans(call: Call<'listOrphans'>): Promise<RouteResult<'list
 
 /** `POST /v1/hosts/:name/orphans/clean` */
 export async function cleanOrphans(call: Call<'cleanOrphans'>): Promise<RouteResult<'cleanOrphans'>> {
-  const other = await elsewhere(call, call.params.name);
+  const other = await remoteHost(call, call.params.name);
   await call.caller.record();
-  if (other !== undefined) return (await pass(call, other)) as RouteResult<'cleanOrphans'>;
+  if (other !== undefined) return (await forwardTo(call, other)) as RouteResult<'cleanOrphans'>;
   const { adoption } = call.backend;
   const { all, left } = call.body;
   const { cleaned, failed } = await (left === undefined
@@ -101,14 +102,17 @@ function serverProposes(call: Call<'adoptVm'> | Call<'releaseVm'>): boolean {
   return call.caller.arrival.isForwarded === true && isConfined(call.stateNow(), call.backend.local().hostId);
 }
 
-/** Passes an adoption on. A confined agent only says what it has found. This host then proposes, and asks it again. */
+/**
+ * Forwards an adoption to the microVM's host. A confined agent cannot propose the command, and only reports what it has
+ * found. This host then proposes the adoption, and forwards the request again.
+ */
 async function adoptThere(call: Call<'adoptVm'>, host: Host): Promise<RouteResult<'adoptVm'>> {
-  const ask = async () => (await pass(call, host)) as RouteResult<'adoptVm'>;
+  const ask = async () => (await forwardTo(call, host)) as RouteResult<'adoptVm'>;
   try {
     return await ask();
   } catch (error) {
-    if (!isOfAgent(error)) throw error;
-    const wanted = asFound(call, readInput(foundSchema, error.details?.['found']));
+    if (!isAgentRefusal(error)) throw error;
+    const wanted = adoptedSpec(call, readInput(foundSchema, error.details?.['found']));
     const { changed, index } = await proposeAdoption(call, host.id, wanted);
     return { ...(await ask()), changed, index };
   }
@@ -132,16 +136,16 @@ async function recordAdoption(call: Call<'adoptVm'>): Promise<CommandResult & { 
   const examined = await call.backend.adoption.adoptable(vm, { ref: flake, attributes });
   const found = { ...examined, ...examined.resources };
   try {
-    return { ...(await proposeAdoption(call, hostId, asFound(call, found))), examined };
+    return { ...(await proposeAdoption(call, hostId, adoptedSpec(call, found))), examined };
   } catch (error) {
-    if (!isOfAgent(error)) throw error;
+    if (!isAgentRefusal(error)) throw error;
     throw new N3xError(error.code, error.message, { details: { ...error.details, found: foundSchema.parse(found) } });
   }
 }
 
 /** `POST /v1/hosts/:name/adopt` */
 async function adoptVm(call: Call<'adoptVm'>): Promise<RouteResult<'adoptVm'>> {
-  const other = await elsewhere(call, call.params.name);
+  const other = await remoteHost(call, call.params.name);
   if (other !== undefined) return await adoptThere(call, other);
   const { changed, index, values, examined } = await recordAdoption(call);
   const state = await call.stateAt(index);
@@ -156,14 +160,19 @@ function autostartNote(name: string): Note {
   return { code: 'StartedByHost', message };
 }
 
-function asFound(call: Call<'adoptVm'>, found: z.infer<typeof foundSchema>): Pick<Vm, 'spec' | 'power'> {
+/**
+ * Derives the spec and the power of an adopted VM from the facts about its microVM. Refuses failover for a microVM that
+ * its host starts itself.
+ */
+function adoptedSpec(call: Call<'adoptVm'>, found: z.infer<typeof foundSchema>): Pick<Vm, 'spec' | 'power'> {
   const { flake, pid, vcpu, memoryMib, isAutostarted = false } = found;
   const { vm: name, failover = 'stay' } = call.body;
   if (isAutostarted && failover === 'restart') {
     const message = `${name} is in microvm.autostart, so it would run twice after a failover: ${handOverText(name)}, then adopt it`;
     throw new N3xError('N3X_REFUSED', message, { details: { name } });
   }
-  // From command format 8 on, the data of a VM keeps it on its host.
+  // From command format 8 on, a VM's data keeps it on its host. Older formats pin the VM instead, unless it may fail
+  // over.
   const isPinned = isAutostarted || (!inForce(call.stateNow(), 8) && failover !== 'restart');
   const spec = readInput(vmSpecSchema, {
     source: { kind: 'flake', ref: flake, attribute: found.attribute ?? name },
@@ -187,15 +196,17 @@ function proposeRelease(call: Call<'releaseVm'>) {
   });
 }
 
-/** Passes a release on, like {@link adoptThere}. */
+/**
+ * Forwards a release to the VM's host. As in {@link adoptThere}, this host proposes the command for a confined agent.
+ */
 async function releaseThere(call: Call<'releaseVm'>, host: Host): Promise<RouteResult<'releaseVm'>> {
   try {
-    return (await pass(call, host)) as RouteResult<'releaseVm'>;
+    return (await forwardTo(call, host)) as RouteResult<'releaseVm'>;
   } catch (error) {
-    if (!isOfAgent(error)) throw error;
+    if (!isAgentRefusal(error)) throw error;
   }
   const { changed, index } = await proposeRelease(call);
-  await pass(call, host).catch((error: unknown) => {
+  await forwardTo(call, host).catch((error: unknown) => {
     // The host had no files of the VM, and has reported that already.
     if (!(error instanceof N3xError) || error.code !== 'N3X_NOT_FOUND' || error.details?.['kind'] !== 'vm') throw error;
   });

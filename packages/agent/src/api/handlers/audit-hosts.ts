@@ -4,7 +4,7 @@ import { type AuditProof, auditPageSchema, auditProofSchema } from '@n3x/core/ap
 import { ROUTES, type RouteQuery, type RouteResult } from '@n3x/core/api/routes';
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import type { Host } from '@n3x/core/model/host/host';
-import type { Reading, Sight } from '../../audit/search.ts';
+import type { Reading, Redactor } from '../../audit/search.ts';
 import { Slots } from '../../base/slots.ts';
 import { withDeadline } from '../../base/waiting.ts';
 import type { Call } from '../calls/call.ts';
@@ -21,15 +21,24 @@ const LINE_LENGTH_MAX = 16 * 1_048_576;
 
 const WHOLE_LOG = { action: 'cluster.audit', because: 'An owner reads the lines of one project, with --project' };
 
-/** A search holds a whole file in memory. So owners take turns, and cannot keep admins waiting. */
+/**
+ * Limits the concurrent searches of project owners, because a search holds a whole file in memory. Admins do not queue
+ * behind them.
+ */
 const OWNERS_SEARCHES = new Slots(2);
 
-/** A request without a project needs the right in the whole cluster. The route has checked any other request. */
+/**
+ * Requires the cluster-wide audit permission if the request names no project. The route has checked any other request.
+ */
 export function requireScope({ caller }: AuditCall, project: string | undefined): void {
   if (project === undefined) caller.require(WHOLE_LOG);
 }
 
-function sightOf(call: AuditCall, project: string | undefined): Sight {
+/**
+ * Returns the filter that gives the caller's view of an audit line: the whole line, what concerns `project`, or
+ * undefined.
+ */
+function lineFilterFor(call: AuditCall, project: string | undefined): Redactor {
   if (call.caller.allows(WHOLE_LOG)) return (line) => line;
   return (line) =>
     project === undefined ? undefined : lineOfProject(call.stateNow(), project, line, Date.parse(line.time));
@@ -50,14 +59,14 @@ function readingOf(call: AuditCall): Reading {
   return { lineage, index: () => call.stateNow().index, signal: call.signal };
 }
 
-/** Lines of this host. */
+/** Searches this host's audit log, and returns one page of lines. */
 export async function ownPage(
   call: AuditCall,
   query: RouteQuery<'getLocalAudit'>,
 ): Promise<RouteResult<'getLocalAudit'>> {
   const reading = readingOf(call);
   const { search } = await import('../../audit/search.ts');
-  const run = () => search(call.backend.audit, { ...query, sight: sightOf(call, query.project) }, reading);
+  const run = () => search(call.backend.audit, { ...query, sight: lineFilterFor(call, query.project) }, reading);
   try {
     const found = call.caller.allows(WHOLE_LOG) ? run() : OWNERS_SEARCHES.run(run, call.signal);
     return await withDeadline(found, ANSWER_MS, 'the search', () => undefined);
@@ -66,14 +75,14 @@ export async function ownPage(
   }
 }
 
-/** This host's account of its log. */
+/** Yields this host's proof of its audit log, which `GET /v1/audit/verify` compares with those of the other hosts. */
 export async function* ownProof(call: AuditCall): AsyncGenerator<AuditProof> {
   await catchUp(call);
   const { prove } = await import('../../audit/proof.ts');
   yield* prove(call.backend.audit, readingOf(call));
 }
 
-/** The JSON lines with which another host answers. */
+/** Requests `path` from another host, and yields the JSON lines of its answer. */
 async function* ask({ backend, request, signal }: AuditCall, host: Host, path: string): AsyncGenerator<unknown> {
   const tunnel = await openTunnel(backend, { type: 'there', hostId: host.id, hostName: host.name }, REACH_MS, '');
   try {
@@ -102,7 +111,7 @@ async function* ask({ backend, request, signal }: AuditCall, host: Host, path: s
   }
 }
 
-/** Lines of any host. Another host cannot put its own lines under a false host name. */
+/** Returns one page of audit lines from any host. Another host cannot put its own lines under a false host name. */
 export async function pageOf(
   call: AuditCall,
   host: Host,
@@ -114,7 +123,7 @@ export async function pageOf(
   for await (const document of ask(call, host, `${ROUTES.getLocalAudit.path}?${search}`)) {
     const page = auditPageSchema.parse(document);
     // The other host may not know yet that a role has ended, or that the project is a new one.
-    const sight = sightOf(call, query.project);
+    const sight = lineFilterFor(call, query.project);
     const asked = page.items
       .flatMap((line) => sight(line) ?? [])
       .filter(({ type }) => type !== 'change' || !query.withoutChanges);
@@ -123,7 +132,7 @@ export async function pageOf(
   throw new Error('its answer is empty');
 }
 
-/** Any host's account of its log. */
+/** Yields the proof of any host's audit log; see {@link ownProof}. */
 export async function* proofOf(call: AuditCall, host: Host): AsyncGenerator<AuditProof> {
   if (host.id === call.backend.local().hostId) return yield* ownProof(call);
   for await (const step of ask(call, host, ROUTES.getLocalAuditProof.path)) yield auditProofSchema.parse(step);

@@ -27,7 +27,10 @@ class Merge {
   /** The last warning about each host, so that it is not repeated. */
   readonly #warned = new Map<number, string>();
   readonly #warnings: Item[] = [];
-  /** Changes of the past. Other hosts may have been ahead of this one. */
+  /**
+   * The indexes of the changes that `past` has yielded. Other hosts may have been ahead of this one, so following could
+   * repeat them.
+   */
   readonly #shown = new Set<number>();
   #more = false;
 
@@ -37,7 +40,10 @@ class Merge {
     this.#ownId = call.backend.local().hostId;
   }
 
-  /** Each change comes once, from whichever server has it. So one host's gap is no gap here. */
+  /**
+   * Yields the newest existing lines, up to the limit. Each change appears once, from whichever server has it, so a gap
+   * in one host's log is filled by the others.
+   */
   async *past(): AsyncGenerator<Item> {
     const state = this.#call.stateNow();
     let kept: AuditLine[] = [];
@@ -57,7 +63,7 @@ class Merge {
     yield* this.#warnings.splice(0);
   }
 
-  /** The lines since the last poll. A host that was away continues where it stopped. */
+  /** Waits for the next poll, and yields the new lines. A host that was unreachable continues where it stopped. */
   async *news(): AsyncGenerator<Item> {
     await setTimeout(this.#more ? 0 : FOLLOW_MS, undefined, { signal: this.#call.signal });
     this.#more = false;
@@ -73,6 +79,7 @@ class Merge {
     yield* this.#warnings.splice(0);
   }
 
+  /** Asks all hosts, a batch at a time, and yields the lines of each batch. */
   async *#round(queryFor: (host: Host) => Partial<RouteQuery<'getLocalAudit'>>): AsyncGenerator<AuditLine[]> {
     const hosts = [...this.#call.stateNow().hosts()];
     for (let at = 0; at < hosts.length; at += HOSTS_AT_ONCE) {

@@ -1,4 +1,4 @@
-/** The audit log. The code that reads it is loaded by the first request. */
+/** Handlers for the audit log. The code that reads the log is loaded by the first request. */
 import { pipeline } from 'node:stream/promises';
 import { ACTIONS, actionName } from '@n3x/core/access/actions';
 import type { Route } from '@n3x/core/api/route';
@@ -8,7 +8,7 @@ import { nearest } from '@n3x/core/base/near-miss';
 import type { Call } from '../calls/call.ts';
 import { ownPage, ownProof, proofOf, requireScope } from './audit-hosts.ts';
 
-/** Time in ms between two signs of life. */
+/** Time in ms between two keep-alive lines. */
 const ALIVE_MS = 5_000;
 
 async function sendLines({ reply }: Pick<Call, 'reply'>, lines: AsyncIterable<unknown>): Promise<void> {
@@ -23,7 +23,7 @@ async function sendLines({ reply }: Pick<Call, 'reply'>, lines: AsyncIterable<un
   }, reply.raw);
 }
 
-/** A mistyped action must not look as if nobody had done it. */
+/** Throws `N3X_INVALID` for an unknown action. Otherwise a typo would look as if nobody had done that action. */
 function requireAction(action: string): void {
   const ofRoutes = Object.values<Route>(ROUTES).map(({ access }) => actionName(access));
   const known = new Set([...ACTIONS.keys(), ...ofRoutes, 'host.join'].flatMap((one) => [one, one.replace(/\..*/, '')]));

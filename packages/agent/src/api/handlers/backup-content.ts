@@ -1,4 +1,7 @@
-/** Single files of backups and snapshots. This host reads a backup itself, and a snapshot is read where it is. */
+/**
+ * Handlers that list and download single files from backups and snapshots. This host reads a backup itself. A snapshot
+ * is read by a host that holds it.
+ */
 import { snapshotNeed, vmVolumeNeed, volumeNeed } from '@n3x/core/access/data-needs';
 import { type BackupFiles, backupFilesSchema } from '@n3x/core/api/backup-content-routes';
 import { N3xError } from '@n3x/core/base/errors';
@@ -14,7 +17,7 @@ import { snapshotView } from '../../views/snapshot-view.ts';
 import type { Call } from '../calls/call.ts';
 import { forwardRequest } from '../calls/forward.ts';
 import { findBackup, oneTarget } from './backup-lookup.ts';
-import { mayPass, pass } from './on-host.ts';
+import { forwardTo, refuseSecondHop } from './on-host.ts';
 import { findSnapshot } from './snapshots.ts';
 import { openTunnel } from './vm-streams.ts';
 
@@ -99,7 +102,7 @@ async function find(call: FileCall): Promise<Found> {
 export async function listBackupFiles(call: Call<'listBackupFiles'>): Promise<BackupFiles> {
   const { signal, query, timeoutMs } = call;
   const found = await find(call);
-  if (found.holder !== undefined) return backupFilesSchema.parse(await pass(call, found.holder));
+  if (found.holder !== undefined) return backupFilesSchema.parse(await forwardTo(call, found.holder));
   const listing = call.backend.files.list(found, query, signal);
   const list = await withDeadline(listing, timeoutMs, `reading ${found.what}`, () => undefined);
   call.caller.recheck();
@@ -116,7 +119,7 @@ export async function getBackupFile(call: Call<'getBackupFile'>): Promise<void> 
     reply.raw.end();
     return;
   }
-  mayPass(call, holder.name);
+  refuseSecondHop(call, holder.name);
   const role = ', which has the snapshot';
   const tunnel = await openTunnel(
     backend,

@@ -35,8 +35,8 @@ export function storedAs({ target, id, vm }: Stored): BackupCommand<'backupVerif
   return { target, backup: id, vm };
 }
 
-/** This host has just reached the repository, so it does the job. */
-function here(call: Pick<Call, 'backend'>): number {
+/** The id of this host, which runs the job because it has just reached the repository. */
+function localHostId(call: Pick<Call, 'backend'>): number {
   return call.backend.local().hostId ?? 0;
 }
 
@@ -51,7 +51,7 @@ async function listBackups(call: Call<'listBackups'>): Promise<RouteResult<'list
   return { items, index, stale: consistency === 'stale', problems };
 }
 
-/** What a new backup or export of a VM lacks. */
+/** Returns notes on what a new backup or export of a VM will lack. */
 export function gapsOf(state: ClusterState, name: string, copy: 'backup' | 'export'): string[] {
   const vm = state.vm(name);
   return vm === undefined ? [] : savedGapNotes(state, vm, copy).map(({ message }) => message);
@@ -70,20 +70,23 @@ async function createBackup(call: Call<'createBackup'>): Promise<RouteResult<'cr
 /** `POST /v1/backups/verify` */
 async function verifyBackup(call: Call<'verifyBackup'>): Promise<RouteResult<'verifyBackup'>> {
   const of = storedAs(await findBackup(call, 'backup.verify', call.body));
-  return await startJob(call, { type: 'backupVerify', on: here(call), of });
+  return await startJob(call, { type: 'backupVerify', on: localHostId(call), of });
 }
 
 /** `POST /v1/backup-targets/:name/verify` */
 function verifyBackupTarget(call: Call<'verifyBackupTarget'>): Promise<RouteResult<'verifyBackupTarget'>> {
-  return startJob(call, { type: 'backupTargetVerify', on: here(call), ...call.params });
+  return startJob(call, { type: 'backupTargetVerify', on: localHostId(call), ...call.params });
 }
 
 /** `POST /v1/backup-targets/:name/prune` */
 function pruneBackupTarget(call: Call<'pruneBackupTarget'>): Promise<RouteResult<'pruneBackupTarget'>> {
-  return startJob(call, { type: 'backupTargetPrune', on: here(call), ...call.params });
+  return startJob(call, { type: 'backupTargetPrune', on: localHostId(call), ...call.params });
 }
 
-/** A deletion reaches only one of a schedule's two targets. */
+/**
+ * Returns a note on the backup's other copy if its schedule has two targets, because a deletion affects only one
+ * target.
+ */
 function secondCopyNotes(state: ClusterState, backup: Stored): string[] {
   const { target, copyTo } = state.table('backupschedule').get(backup.schedule)?.settings ?? {};
   if (copyTo === undefined || !isOwn(state, backup)) return [];
@@ -95,7 +98,7 @@ function secondCopyNotes(state: ClusterState, backup: Stored): string[] {
 /** `POST /v1/backups/delete` */
 async function deleteBackup(call: Call<'deleteBackup'>): Promise<RouteResult<'deleteBackup'>> {
   const backup = await findBackup(call, 'backup.delete', call.body);
-  const command = { type: 'backupDelete', on: here(call), of: storedAs(backup) } as const;
+  const command = { type: 'backupDelete', on: localHostId(call), of: storedAs(backup) } as const;
   return await startJob(call, command, secondCopyNotes(call.stateNow(), backup));
 }
 

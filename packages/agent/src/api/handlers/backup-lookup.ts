@@ -22,7 +22,10 @@ type AnyCall = Pick<Call, 'backend' | 'caller' | 'stateNow' | 'stateFor' | 'time
 
 /** Maximum number of requests that run restic on one target at the same time. Each run needs memory to derive its key. */
 const RUNS_MAX = 4;
-/** By target, so that a silent one takes no turn from the others. */
+/**
+ * The number of running restic requests of each target. The limit is per target, so that an unresponsive one does not
+ * block the others.
+ */
 const runs = new Map<string, number>();
 
 /** The named target, or all targets. Throws when it finds no target. */

@@ -33,7 +33,7 @@ function listBackupTargets(call: Call<'listBackupTargets'>): Promise<RouteResult
   );
 }
 
-/** The recipient for the secrets in a repository. */
+/** Returns the public key (age recipient) for the secrets in a target's repository. */
 export async function recipientOf(call: Parameters<typeof withRepository>[0], target: Target): Promise<string> {
   return (await withRepository(call, target, secretsKeyOf)).recipient;
 }
@@ -42,7 +42,7 @@ export async function recipientOf(call: Parameters<typeof withRepository>[0], ta
 async function addBackupTarget(call: Call<'addBackupTarget'>): Promise<RouteResult<'addBackupTarget'>> {
   const { secrets = true, ...settings } = call.body;
   const target = { name: call.params.name, settings };
-  // The log decides about a name that exists, and no repository is created for it.
+  // For a name that exists already, the state machine decides, and no repository is created.
   const known = (await call.stateFor('linearizable')).table('backuptarget').get(target.name);
   if (!secrets && known?.recipient !== undefined) {
     const message = `backup target ${target.name} already exists, and its key can decrypt the secrets: change that with \`n3xctl backup target set\``;
@@ -103,7 +103,10 @@ async function setBackupSchedule(call: Call<'setBackupSchedule'>): Promise<Route
   return await putSchedule(call, { type: 'backupScheduleSet', ...call.params, changes: call.body });
 }
 
-/** Throws `N3X_INVALID` for an unknown time zone. The state machine cannot: zones differ between builds. */
+/**
+ * Throws `N3X_INVALID` for an unknown time zone. The state machine cannot check this, because the known zones differ
+ * between builds.
+ */
 export function checkZone(timeZone: string): void {
   const problem = timeZoneProblem(timeZone);
   if (problem !== undefined) throw new N3xError('N3X_INVALID', problem);

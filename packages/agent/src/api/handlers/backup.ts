@@ -8,7 +8,8 @@ import type { Call } from '../calls/call.ts';
 /** `GET /v1/cluster/backup` */
 export async function getBackup(call: Call<'getBackup'>): Promise<void> {
   const { backend, reply } = call;
-  // What this host sees without a leader is not part of the state.
+  // A stale read uses the plain state here, because this host's own observations without a leader are not part of the
+  // state.
   const state = call.query.consistency === 'stale' ? call.stateNow() : await call.stateFor('linearizable');
   const { header, frames } = stateFile(state, backend.local());
   reply.raw.writeHead(200, { 'content-type': BACKUP_MEDIA_TYPE, 'cache-control': 'no-store' });

@@ -19,7 +19,7 @@ function listChannels(call: Call<'listChannels'>): Promise<RouteResult<'listChan
 async function createChannel(call: Call<'createChannel'>): Promise<RouteResult<'createChannel'>> {
   const { name } = call.params;
   const { settings } = call.body;
-  // The log decides about a name that exists.
+  // For a name that exists already, the state machine decides, so the settings are not checked here.
   const isKnown = (await call.stateFor('linearizable')).table('channel').get(name) !== undefined;
   const problem = isKnown ? undefined : await whyCannotSend(settings);
   if (problem !== undefined) throw new N3xError('N3X_REFUSED', `on host ${call.backend.local().name}, ${problem}`);

@@ -5,7 +5,7 @@ import type { Declaration } from '@n3x/core/api/collection-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { type ErrorBody, N3xError } from '@n3x/core/base/errors';
 import { addNotes } from '@n3x/core/collection/consequences';
-import { described, settingsOf, undescribed } from '@n3x/core/collection/described';
+import { described, exportGaps, settingsOf } from '@n3x/core/collection/described';
 import { planCollection as makePlan, type Plan, requestDigest } from '@n3x/core/collection/plan';
 import { outdatedPlanText } from '@n3x/core/machine/collection/collection';
 import { stepsOf } from '@n3x/core/machine/collection/commands';
@@ -39,7 +39,7 @@ interface Findings {
   readonly doubts: Map<string, Note[]>;
 }
 
-/** The checks that the route of a single object makes before its command. */
+/** Runs the checks that the route for a single object of this kind runs before its command. Returns their notes. */
 async function checkEarly(
   call: PlanCall,
   state: ClusterState,
@@ -94,7 +94,7 @@ async function planFor(call: PlanCall, state: ClusterState, refusals: Findings['
   });
   const plan = await inSlices(steps, call.signal);
   if (caller.seesAllVms) return plan;
-  // The result of a step can tell of volumes, networks and quotas outside the caller's projects.
+  // The result of a step can reveal volumes, networks and quotas outside the caller's projects.
   const needs = [
     ...plan.command.items.flatMap((item) => (item.kind === 'project' ? itemNeeds(state, params.name, item) : [])),
     ...stepsOf(plan.command).flatMap((step) => contentNeeds(state, 'vm.plan', step)),
@@ -123,7 +123,8 @@ async function applyCollection(call: Call<'applyCollection'>): Promise<RouteResu
   requireReading(call);
   const { refusals } = await checkAll(call, await call.stateFor('linearizable'));
   const state = call.stateNow();
-  // A retry would get another plan, because its first attempt has changed the state. The log has the first result.
+  // A retry would get a different plan, because its first attempt has changed the state. So propose an empty command
+  // with the same request id, which returns the first result.
   if (call.dryRun === undefined && state.request(call.options().requestId) !== undefined) {
     const request = requestDigest(name, call.body);
     return await call.change({ type: 'collectionApply', name, request, base: 0, items: [] });
@@ -141,7 +142,7 @@ async function applyCollection(call: Call<'applyCollection'>): Promise<RouteResu
   }
   for (const step of stepsOf(command)) {
     if (step.type !== 'backupTargetAdd' || call.dryRun !== undefined) continue;
-    // restic runs as root, so the rights come first.
+    // restic runs as root, so check the caller's rights first.
     call.caller.permit(command);
     await withRepository(call, step, (restic) => restic.openOrCreate());
     if (inForce(state, 7)) step.draft = { recipient: await recipientOf(call, step) };
@@ -168,7 +169,7 @@ async function exportObjects(call: Call<'exportObjects'>): Promise<RouteResult<'
   const { items = [], more = [] } = Object.groupBy(all.items, ({ object }) =>
     isFirstKind(object.kind) ? 'items' : 'more',
   );
-  return { ...all, items, more, notes: undescribed(call.stateNow(), covers) };
+  return { ...all, items, more, notes: exportGaps(call.stateNow(), covers) };
 }
 
 /** Handlers for collections, by operation id. */

@@ -1,4 +1,7 @@
-/** The console and the screen of a VM. All who have one open share its output and its input. */
+/**
+ * Opens the serial console and the VNC console (screen) of a VM. All users who have the same console open share its
+ * output and its input.
+ */
 import { addAbortSignal, type Readable } from 'node:stream';
 import { CONSOLE_INPUT_HEADER, CONSOLE_OTHERS_HEADER } from '@n3x/core/api/schemas';
 import { N3xError } from '@n3x/core/base/errors';
@@ -8,11 +11,11 @@ import type { GuestUpgrade } from './upgrade.ts';
 /** Maximum number of names in the header. */
 const NAMES_MAX = 8;
 
-/** The open consoles and screens of this host's VMs. The budgets of streams bound it. */
+/** The open consoles and screens of this host's VMs. The stream budgets limit its size. */
 const attached = new Set<{ readonly subject: string; readonly principal: string }>();
 
-/** Counts a user until `output` closes. Returns the header that names the others. */
-function share(subject: string, principal: string, output: Readable): Record<string, string> {
+/** Registers a user of a console until `output` closes. Returns the header that names its other users. */
+function registerUser(subject: string, principal: string, output: Readable): Record<string, string> {
   const others = new Set([...attached].filter((one) => one.subject === subject).map((one) => one.principal));
   const own = { subject, principal };
   if (!output.destroyed) attached.add(own);
@@ -29,7 +32,7 @@ export const CONSOLE: GuestUpgrade = {
     const { output, input } = await backend.vmConsole(name, signal);
     const headers = {
       ...(input === null ? { [CONSOLE_INPUT_HEADER]: 'none' } : {}),
-      ...share(`console ${uid}`, principal, output),
+      ...registerUser(`console ${uid}`, principal, output),
     };
     return { output, input, headers };
   },
@@ -48,6 +51,6 @@ export const SCREEN: GuestUpgrade = {
   },
   open: async (backend, { name, uid }, _, signal, principal) => {
     const stream = addAbortSignal(signal, await backend.vmScreen(name));
-    return { output: stream, input: stream, headers: share(`screen ${uid}`, principal, stream) };
+    return { output: stream, input: stream, headers: registerUser(`screen ${uid}`, principal, stream) };
   },
 };

@@ -13,7 +13,7 @@ import type { Call } from '../calls/call.ts';
 import { changedVm, condition } from '../calls/change.ts';
 import { readInput } from '../calls/problems.ts';
 import { knownVm } from '../calls/unknown-object.ts';
-import { isOfAgent, pass } from './on-host.ts';
+import { forwardTo, isAgentRefusal } from './on-host.ts';
 
 /** Time in ms between two checks of a transfer. */
 const POLL_MS = 100;
@@ -33,16 +33,16 @@ export async function adoptVolumes(call: Call<'adoptVolumes'>): Promise<RouteRes
   const state = await call.stateFor('linearizable');
   const vm = knownVm(state, name);
   const host = state.host(vm.assignment?.hostId);
-  // There is nothing to measure, and the state machine has the answer.
+  // There is nothing to measure. Propose without places, so that the state machine gives the answer.
   if (host?.reachable !== true || vm.dataPlaces === undefined || vm.volumeTransfer !== undefined)
     return await propose(call, []);
   const places = placesToAdopt(vm, call.body.paths);
   if (typeof places === 'string') throw new N3xError('N3X_REFUSED', adoptionRefusalText(name, places));
   if (host.id !== call.backend.local().hostId) {
     try {
-      return (await pass(call, host)) as RouteResult<'adoptVolumes'>;
+      return (await forwardTo(call, host)) as RouteResult<'adoptVolumes'>;
     } catch (error) {
-      if (!isOfAgent(error)) throw error;
+      if (!isAgentRefusal(error)) throw error;
       return await propose(call, readInput(measuredSchema, error.details?.['measured']));
     }
   }
@@ -50,12 +50,12 @@ export async function adoptVolumes(call: Call<'adoptVolumes'>): Promise<RouteRes
   try {
     return await propose(call, measured);
   } catch (error) {
-    if (!isOfAgent(error)) throw error;
+    if (!isAgentRefusal(error)) throw error;
     throw new N3xError(error.code, error.message, { details: { ...error.details, measured } });
   }
 }
 
-/** Whether the data of a VM is still on its way, or its guest has yet to start with it. */
+/** Whether the data of a VM is still being transferred, or its guest has yet to start with it. */
 function isUnsettled({ volumeTransfer, power, status, generation }: Vm): boolean {
   if (volumeTransfer !== undefined || status.observedGeneration < generation) return true;
   return power === 'running' && status.pid === undefined && ['building', 'starting'].includes(status.phase);

@@ -15,7 +15,10 @@ type AnyCall = Pick<Call, 'backend' | 'request' | 'timeoutMs' | 'stateNow'>;
 /** Time limit in ms for all questions of a request. A host needs five seconds to give up on a folder. */
 const ASK_MS = 7_000;
 
-/** Why no VM could start with a device on this host now. Undefined too if it is not mapped here. */
+/**
+ * Returns why no VM could start with a device on this host now. Undefined if one could, or if the device is not mapped
+ * here.
+ */
 export async function problemHere(call: AnyCall, device: string): Promise<string | undefined> {
   const { Inventory, mappingsOf } = await import('../../drivers/devices/inventory.ts');
   const mappings = mappingsOf(call.stateNow(), call.backend.local().name).filter(({ name }) => name === device);
@@ -78,7 +81,7 @@ export class DeviceCheck {
     const limitMs = Math.floor(this.#untilMs - performance.now());
     if (!host.reachable || limitMs <= 0) return undefined;
     const asking = problemOn(this.#call, host, device, limitMs);
-    // A host that gives no answer may have the device. It checks again at the start.
+    // A host that does not answer counts as having no problem. It checks again when the VM starts.
     return await withDeadline(asking, limitMs, 'the check', () => undefined).catch(() => undefined);
   }
 }

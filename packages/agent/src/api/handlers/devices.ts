@@ -11,11 +11,14 @@ import { deviceView } from '../../views/device-view.ts';
 import type { Call } from '../calls/call.ts';
 import { unknownObject } from '../calls/unknown-object.ts';
 import { problemHere } from './device-check.ts';
-import { answerOf, elsewhere, pass } from './on-host.ts';
+import { answerOf, forwardTo, remoteHost } from './on-host.ts';
 
 const loadInventory = () => import('../../drivers/devices/inventory.ts');
 
-/** A role in a project shows the devices that are granted to it, and no other project. */
+/**
+ * Returns the caller's view of a device; undefined if it is hidden. A role in a project shows only the devices that are
+ * granted to that project, and hides their grants to other projects.
+ */
 function seenBy(caller: Caller, state: ClusterState, device: Device): DeviceView | undefined {
   if (caller.sees('device', device.name)) return deviceView(state, device);
   const projects = device.projects.filter((project) => caller.seesIn('device', project));
@@ -65,10 +68,10 @@ async function mappingFor(call: Call<'mapDevice'>): Promise<Mapping> {
 async function mapDevice(call: Call<'mapDevice'>): Promise<RouteResult<'mapDevice'>> {
   const { name, host } = call.params;
   const { projects, replace } = call.body;
-  const other = await elsewhere(call, host);
+  const other = await remoteHost(call, host);
   if (!inForce(call.stateNow(), 6))
     throw new N3xError('N3X_VERSION', 'devices need command format 6: finish the upgrade of all hosts first');
-  if (other !== undefined) return (await pass(call, other)) as RouteResult<'mapDevice'>;
+  if (other !== undefined) return (await forwardTo(call, other)) as RouteResult<'mapDevice'>;
   const mapping = await mappingFor(call);
   const command = {
     type: 'deviceMap',

@@ -6,13 +6,13 @@ import { parseToken } from '@n3x/core/join/token';
 import type { Call } from '../calls/call.ts';
 import { answerOf } from './on-host.ts';
 
-function sight({ caller }: Pick<Call, 'caller'>): (vm: string) => boolean {
+function vmFilter({ caller }: Pick<Call, 'caller'>): (vm: string) => boolean {
   return (vm) => caller.sees('vm', vm);
 }
 
 /** `GET /v1/local/doctor` */
 function examineLocal(call: Call<'examineLocal'>): Promise<Examination> {
-  return call.backend.diagnosis.examine(sight(call));
+  return call.backend.diagnosis.examine(vmFilter(call));
 }
 
 /** `POST /v1/local/doctor` */
@@ -26,14 +26,14 @@ function examineJoin(call: Call<'examineJoin'>): Promise<Examination> {
       `host ${name} is in a cluster already: check the token on the host that will join`,
     );
   }
-  return call.backend.diagnosis.examine(sight(call), parsed.token);
+  return call.backend.diagnosis.examine(vmFilter(call), parsed.token);
 }
 
 /** `GET /v1/hosts/:name/doctor` */
 function examineHost(call: Call<'examineHost'>): Promise<Examination> {
   const { backend, params } = call;
   return params.name === backend.local().name
-    ? backend.diagnosis.examine(sight(call))
+    ? backend.diagnosis.examine(vmFilter(call))
     : answerOf(call, params.name, examinationSchema);
 }
 
@@ -46,7 +46,7 @@ async function getSupportPart(call: Call<'getSupportPart'>): Promise<SupportPart
   });
   if (query.host !== undefined && query.host !== backend.local().name)
     return await answerOf(call, query.host, supportPartSchema);
-  return await backend.diagnosis.collect(sight(call), query.logs.split(','));
+  return await backend.diagnosis.collect(vmFilter(call), query.logs.split(','));
 }
 
 /** Handlers that examine hosts, by operation id. */

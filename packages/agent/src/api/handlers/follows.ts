@@ -32,7 +32,7 @@ function checkSettings({ body: { window, signers } }: Call<'createFollow'> | Cal
 function createFollow(call: Call<'createFollow'>): Promise<RouteResult<'createFollow'>> {
   checkSettings(call);
   const { key, ...settings } = call.body;
-  // No secret is known for a random hash.
+  // The follow's key gets a random hash, so that nobody knows a secret for it.
   const draft = { secretHash: randomBytes(32).toString('hex') };
   return call.change({ type: 'followCreate', ...call.params, settings, key, draft });
 }

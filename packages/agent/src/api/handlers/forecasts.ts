@@ -1,4 +1,4 @@
-/** What would happen without a host. */
+/** Handlers that forecast what would happen without a host. */
 import type { Coverage, HostForecast } from '@n3x/core/api/forecast-routes';
 import { forecastHost } from '@n3x/core/forecast/forecast';
 import { snapshotOf } from '@n3x/core/forecast/sandbox';

@@ -1,4 +1,4 @@
-/** The networks of hosts. Only the host itself can answer these requests. */
+/** The handler that checks a network from one host. Only that host itself can answer the request. */
 import type { NetworkCheck } from '@n3x/core/api/host-network-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
@@ -10,9 +10,12 @@ import { commandsText, otherCardCommand, sameNetworkAdvice } from '@n3x/core/mod
 import type { HostNetwork, Neighbours } from '@n3x/core/ports/networks';
 import type { Call } from '../calls/call.ts';
 import { knownObject } from '../calls/unknown-object.ts';
-import { elsewhere, pass } from './on-host.ts';
+import { forwardTo, remoteHost } from './on-host.ts';
 
-/** What is wrong with a way on which packets of `bytes` arrive. */
+/**
+ * Describes the problem of a path between two hosts on which the largest packet that arrives has `bytes`. Empty if that
+ * equals the network's MTU.
+ */
 function problemOf(bytes: number, { name, mtu, carrier }: HostNetwork): string {
   if (bytes === mtu) return '';
   if (bytes === 0 && carrier.kind === 'vlan') {
@@ -23,12 +26,15 @@ function problemOf(bytes: number, { name, mtu, carrier }: HostNetwork): string {
   return `only packets of up to ${bytes} bytes arrive, and VMs send up to ${mtu}: allow larger ones between these hosts${smaller}`;
 }
 
-/** What the other machines on a VLAN mean for its VMs. */
-function judged(
+/**
+ * Turns the other machines found on a VLAN into problems and notes: duplicate addresses, a silent gateway and other
+ * DHCP servers.
+ */
+function neighbourFindings(
   { name, spec, nameServer }: Network,
   { silentRouter, duplicates, offers }: Neighbours,
 ): Pick<NetworkCheck, 'problems' | 'notes'> {
-  // The command replaces the list.
+  // `--exclude` replaces the whole list, so the suggested command repeats the existing entries.
   const excluded = FAMILIES.flatMap((family) => spec[family]?.exclude ?? []);
   const exclude = (more: string) =>
     `\`n3xctl network set ${name} --exclude ${[...excluded, more].join(' --exclude ')}\``;
@@ -64,8 +70,8 @@ function judged(
 /** `GET /v1/hosts/:name/networks/:network/check` */
 async function checkNetwork(call: Call<'checkNetwork'>): Promise<RouteResult<'checkNetwork'>> {
   const { name, network: wanted } = call.params;
-  const other = await elsewhere(call, name);
-  if (other !== undefined) return (await pass(call, other)) as RouteResult<'checkNetwork'>;
+  const other = await remoteHost(call, name);
+  if (other !== undefined) return (await forwardTo(call, other)) as RouteResult<'checkNetwork'>;
   const state = call.stateNow();
   const network = knownObject(state, 'network', wanted);
   if (network.spec.link === undefined) {
@@ -81,7 +87,7 @@ async function checkNetwork(call: Call<'checkNetwork'>): Promise<RouteResult<'ch
       return { ...nothing, notes: [`it has no bridge ${bridge}, so it runs no VMs of this network`] };
     const { vlan, trunk } = lan;
     const way = vlan === undefined ? `${bridge} leads` : `your switch carries VLAN ${vlan} with tags from ${bridge}`;
-    // A router gives itself its addresses.
+    // A guest on a trunk, such as a router, sets its own addresses, so a missing DHCP lease means nothing there.
     const notes = (trunk === undefined ? lan.guests : [])
       .filter(({ vm, addresses }) => addresses.length === 0 && state.vm(vm)?.status.pid !== undefined)
       .map(
@@ -113,7 +119,7 @@ async function checkNetwork(call: Call<'checkNetwork'>): Promise<RouteResult<'ch
     // A VXLAN has only hosts and their guests.
     isVlan ? probes.neighbours(here, call.signal) : { duplicates: [], offers: [] },
   ]);
-  return { host: name, items, ...judged(network, neighbours) };
+  return { host: name, items, ...neighbourFindings(network, neighbours) };
 }
 
 /** Handlers for the networks of hosts, by operation id. */

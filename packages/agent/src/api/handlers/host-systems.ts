@@ -3,17 +3,17 @@ import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { driftOf, lastFlake } from '../../views/drift.ts';
 import type { Call } from '../calls/call.ts';
-import { elsewhere, pass } from './on-host.ts';
+import { forwardTo, remoteHost } from './on-host.ts';
 
 /** `GET /v1/hosts/:name/generations` */
 async function listGenerations(call: Call<'listGenerations'>): Promise<RouteResult<'listGenerations'>> {
   const { name } = call.params;
-  const other = await elsewhere(call, name);
-  if (other !== undefined) return (await pass(call, other)) as RouteResult<'listGenerations'>;
+  const other = await remoteHost(call, name);
+  if (other !== undefined) return (await forwardTo(call, other)) as RouteResult<'listGenerations'>;
   return { host: name, ...(await call.backend.systems.generations()) };
 }
 
-/** What a request compares. Throws when nothing says what that is. */
+/** Returns what a request compares: generations, or a flake. Throws `N3X_INVALID` if it names neither, or both. */
 function comparisonOf({ query, params }: Call<'compareSystems'>, flake: string | undefined) {
   const { from, to } = query;
   if (query.flake !== undefined && (from !== undefined || to !== undefined)) {
@@ -31,10 +31,10 @@ function comparisonOf({ query, params }: Call<'compareSystems'>, flake: string |
 /** `GET /v1/hosts/:name/differences` */
 async function compareSystems(call: Call<'compareSystems'>): Promise<RouteResult<'compareSystems'>> {
   const { name } = call.params;
-  const other = await elsewhere(call, name);
+  const other = await remoteHost(call, name);
   const flake = call.query.flake ?? lastFlake(call.stateNow(), name);
   const what = comparisonOf(call, flake);
-  if (other !== undefined) return (await pass(call, other)) as RouteResult<'compareSystems'>;
+  if (other !== undefined) return (await forwardTo(call, other)) as RouteResult<'compareSystems'>;
   const {
     from,
     to,
@@ -58,8 +58,8 @@ async function compareSystems(call: Call<'compareSystems'>): Promise<RouteResult
 /** `GET /v1/hosts/:name/drift` */
 async function getHostDrift(call: Call<'getHostDrift'>): Promise<RouteResult<'getHostDrift'>> {
   const { name } = call.params;
-  const other = await elsewhere(call, name);
-  if (other !== undefined) return (await pass(call, other)) as RouteResult<'getHostDrift'>;
+  const other = await remoteHost(call, name);
+  if (other !== undefined) return (await forwardTo(call, other)) as RouteResult<'getHostDrift'>;
   const flake = call.query.flake ?? lastFlake(call.stateNow(), name);
   return driftOf(call.stateNow(), name, await call.backend.systems.facts(flake, call.signal));
 }

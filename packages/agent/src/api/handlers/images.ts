@@ -1,4 +1,4 @@
-/** Images. */
+/** Handlers that list, create, upload and delete images. */
 import { PassThrough } from 'node:stream';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
@@ -32,7 +32,10 @@ async function getImage(call: Call<'getImage'>): Promise<RouteResult<'getImage'>
   return imageView(state, knownObject(state, 'image', call.params.name));
 }
 
-/** The host that makes an image, unless the leader may choose. An upload is fastest to the host that was asked. */
+/**
+ * Returns the id of the host that should make an image; undefined if the leader may choose. It prefers the host that
+ * got the request, because an upload is fastest there.
+ */
 function makerOf({ body, backend }: Call<'createImage'>, state: ClusterState): number | undefined {
   const { host, pool, source } = body;
   if (host !== undefined) return knownHost(state, host).id;
@@ -58,7 +61,8 @@ async function createImage(call: Call<'createImage'>): Promise<RouteResult<'crea
   const request = { ...asked, source: await withSnapshotId(call, asked.source) };
   if (request.source.type === 'catalogue') checkCatalogue(request.source.entry);
   const before = await call.stateFor('linearizable');
-  // A retry at another host would choose another maker, and so be another command.
+  // A retry through a different host would choose a different maker, and so send a different command. So a retry reuses
+  // the first result.
   const earlier = before.request(call.options().requestId)?.result;
   const isRetry = earlier?.ok === true && before.table('image').get(name)?.id === `i${earlier.index}-0`;
   const on = makerOf(call, before);

@@ -20,7 +20,10 @@ type AnyCall = Pick<Call, 'backend' | 'caller' | 'command' | 'stateNow' | 'state
 
 const NOBODY_LISTENS = 'no server has the remote API turned on: set api.listen in the configuration of one';
 
-/** The hosts that clients may give their keys to. Agents and hosts on their way out are not among them. */
+/**
+ * Returns how clients reach the cluster: the API endpoints of the servers that they may give their keys to. Agents and
+ * leaving hosts are left out.
+ */
 function reachOf(call: AnyCall): Reach {
   const state = call.stateNow();
   const { hostId } = call.backend.local();
@@ -55,7 +58,7 @@ function bearer({ caller }: AnyCall): string {
   throw new N3xError('N3X_INVALID', 'this request has no key: callers on a socket do not log in or out');
 }
 
-/** Which keys belong to the caller. A machine key owns only itself. */
+/** Returns a test for whether a key belongs to the caller. A machine key owns only itself. */
 function ownedBy(caller: Caller): (key: Key) => boolean {
   const principal = caller.principal();
   return ({ id, user }) => principal !== undefined && (id === principal.key || user === principal.name);
@@ -168,10 +171,11 @@ async function revokeKey(call: Call<'revokeKey'>): Promise<RouteResult<'revokeKe
   const state = await call.stateFor('linearizable');
   const key = meantKey(state, call.caller, name);
   if (key === undefined || !ownedBy(call.caller)(key)) requireOthers(call.caller, name);
-  // This puts the line into the project's audit log. A former member may still revoke an own key.
+  // Naming the project puts the line into that project's audit log. It is optional, because a former member may still
+  // revoke their own key.
   const inProject = { action: 'key.revoke', name, project: key?.grant?.project };
   if (call.caller.allows(inProject)) call.caller.require(inProject);
-  // An id needs no key here, so that a repeated request gets its first answer.
+  // An id is accepted even if its key is gone, so that a repeated request gets its first answer.
   const id = key?.id ?? keyIdSchema.safeParse(name).data;
   if (id === undefined) throw unknownObject(state, 'key', name);
   return await call.change({ type: 'keyRevoke', id });

@@ -37,7 +37,8 @@ async function acquireLock(call: Call<'acquireLock'>): Promise<RouteResult<'acqu
   const state = await call.stateAt(result.index);
   // Return the ticket of a new claim immediately, because the client needs it to withdraw the claim.
   if (ticket === result.index) return claimAnswer(call, state, ticket, result.index);
-  // With a third of the session, a client that repeats the request can fail twice before it loses its place.
+  // Wait at most a third of the claim's time to live, so that a client that repeats the request can fail twice before
+  // it loses its place.
   const endMs = cameAtMs + Math.max(0, Math.min(ttlMs / 3, call.timeoutMs - ANSWER_MARGIN_MS));
   await untilDecided(call, name, ticket, endMs - performance.now());
   return claimAnswer(call, call.stateNow(), ticket, result.index);
@@ -110,7 +111,7 @@ async function untilDecided(call: Call<'acquireLock'>, name: string, ticket: num
   });
 }
 
-/** The current position of the claim. An error when the claim has ended since. */
+/** Returns the current state and queue position of a claim. Throws `N3X_LOCK_LOST` if the claim has ended since. */
 function claimAnswer(
   call: Call<'acquireLock'> | Call<'renewLock'>,
   state: ClusterState,

@@ -55,7 +55,10 @@ async function leaveCluster(call: Call<'leaveCluster'>): Promise<RouteResult<'le
   return { ...left, ...noteFields(notes) };
 }
 
-/** Throws if the leader would cut off another machine with this address, or could not take it. */
+/**
+ * Throws `N3X_REFUSED` if the cluster cannot use `address` as its virtual IP: the leader would cut off another machine
+ * that has it, or could not take it.
+ */
 async function refuseAddress(call: Call<'setCluster'>, address: string): Promise<void> {
   const state = await call.stateFor('linearizable');
   if (address === state.cluster?.settings.address) return;

@@ -3,7 +3,7 @@ import { METRICS_MEDIA_TYPE } from '@n3x/core/api/service-routes';
 import type { Call } from '../calls/call.ts';
 import { forwardRequest } from '../calls/forward.ts';
 import { knownHost } from '../calls/unknown-object.ts';
-import { mayPass } from './on-host.ts';
+import { refuseSecondHop } from './on-host.ts';
 import { openTunnel } from './vm-streams.ts';
 
 /** `GET /v1/metrics` */
@@ -12,7 +12,7 @@ export async function getMetrics(call: Call<'getMetrics'>): Promise<void> {
   if (query.host !== undefined && query.host !== backend.local().name) {
     const state = call.stateNow();
     const host = knownHost(state, query.host);
-    mayPass(call, host.name);
+    refuseSecondHop(call, host.name);
     const tunnel = await openTunnel(backend, { type: 'there', hostId: host.id, hostName: host.name }, timeoutMs, '');
     return await forwardRequest(tunnel, request, reply, timeoutMs, host.name, '');
   }

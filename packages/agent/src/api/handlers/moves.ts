@@ -1,4 +1,4 @@
-/** Moving VMs: off hosts that are to be empty, to where a user wants them, and to even out the hosts. */
+/** Handlers that move VMs: drains of hosts, migrations to a host that a user chooses, and rebalancing. */
 
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
@@ -85,7 +85,7 @@ function refused({ name }: Vm, text: string): N3xError {
   return new N3xError('N3X_REFUSED', `VM ${name} ${text}`, { details: { name } });
 }
 
-/** The move of a VM with those that it is to be near; undefined when it goes by itself. */
+/** Returns the command that moves a VM together with the VMs that it must be near; undefined when it can move alone. */
 function companyMove(
   state: ClusterState,
   vm: Vm,
@@ -106,7 +106,7 @@ function companyMove(
   return { type: 'vmMoveTogether', cause: 'migrate', targetId: goal.host.id, moves };
 }
 
-/** `POST /v1/vms/:name/migrate`: the best host is found here, and the log has the last word on it. */
+/** `POST /v1/vms/:name/migrate`: this handler chooses the best host, and the state machine makes the final check. */
 async function migrateVm(call: Call<'migrateVm'>): Promise<RouteResult<'migrateVm'>> {
   const { name } = call.params;
   const { ifModifiedIndex } = call.query;
@@ -175,7 +175,7 @@ async function rebalanceCluster(call: Call<'rebalanceCluster'>): Promise<RouteRe
   };
 }
 
-/** What answers requests about moves and drains, by operation id. */
+/** Handlers for moves and drains, by operation id. */
 export const MOVE_HANDLERS = {
   drainHost,
   undrainHost,

@@ -18,7 +18,7 @@ import { withDeadline } from '../../base/waiting.ts';
 import { serverAddresses } from '../../netboot/boot-script.ts';
 import type { Call } from '../calls/call.ts';
 import { documentOf, firstAnswer } from '../calls/forward.ts';
-import { pass } from './on-host.ts';
+import { forwardTo } from './on-host.ts';
 import { openTunnel } from './vm-streams.ts';
 
 type AnyCall = Pick<Call, 'backend' | 'request'>;
@@ -38,12 +38,15 @@ async function machinesOn({ backend, request }: AnyCall, { id, name }: Host): Pr
   }
 }
 
-/** Each key once, and the ids of the boot servers that did not answer. */
+/**
+ * Returns the machines that the boot servers have discovered and that are not members yet, one per peer id. `silent`
+ * has the ids of the boot servers that did not answer.
+ */
 async function allMachines(call: AnyCall, state: ClusterState): Promise<{ machines: Discovered[]; silent: number[] }> {
   const silent: number[] = [];
-  const isAsked = call.request.raw.headers[FORWARDED_HEADER] !== undefined;
+  const isForwarded = call.request.raw.headers[FORWARDED_HEADER] !== undefined;
   const others = bootServers(state).filter(
-    ({ id, reachable }) => !isAsked && reachable && id !== call.backend.local().hostId,
+    ({ id, reachable }) => !isForwarded && reachable && id !== call.backend.local().hostId,
   );
   const theirs = others.map((host) =>
     machinesOn(call, host).catch(() => {
@@ -56,6 +59,10 @@ async function allMachines(call: AnyCall, state: ClusterState): Promise<{ machin
   return { machines: [...new Map(nonMembers.map((one) => [one.peerId, one])).values()], silent };
 }
 
+/**
+ * Finds the one machine with this peer id, code or MAC. Codes and MACs tolerate case, separators and look-alike
+ * characters. Throws `N3X_NOT_FOUND` for none or several.
+ */
 function findMachine(machines: readonly Discovered[], text: string): Discovered {
   const plain = (word: string) => word.toUpperCase().replace(/[-:]/g, '').replace(/[IL]/g, '1').replaceAll('O', '0');
   const found = machines.filter(
@@ -72,7 +79,7 @@ function findMachine(machines: readonly Discovered[], text: string): Discovered 
   throw new N3xError('N3X_NOT_FOUND', message);
 }
 
-/** The boot server with this name if it is one, or else any. */
+/** Returns the boot server with this name, or else any reachable boot server. Throws if there is none. */
 function serverFor(state: ClusterState, name: string): Host {
   if (!inForce(state, 6))
     throw new N3xError('N3X_VERSION', 'netboot needs command format 6: finish the upgrade of all hosts first');
@@ -97,7 +104,8 @@ function flakeFor(state: ClusterState, named: string | undefined): string {
   return flake;
 }
 
-function ofNix(cause: unknown): never {
+/** Throws a failure of Nix as an API error, and any other error unchanged. */
+function throwNixError(cause: unknown): never {
   if (!(cause instanceof DriverFailure)) throw cause;
   const { reason, message } = cause;
   throw new N3xError(reason === 'AttributeMissing' ? 'N3X_NOT_FOUND' : 'N3X_DRIVER', message, { details: { reason } });
@@ -135,8 +143,11 @@ async function startDiscovery(call: Call<'startDiscovery'>): Promise<RouteResult
   const self = call.backend.local().name;
   const server = serverFor(state, self);
   const flake = flakeFor(state, call.body.flake);
-  if (server.name !== self || netboot === undefined) return (await pass(call, server)) as RouteResult<'startDiscovery'>;
-  const { flake: locked, name } = await netboot.builds.lock(flake, [call.body.installer], call.signal).catch(ofNix);
+  if (server.name !== self || netboot === undefined)
+    return (await forwardTo(call, server)) as RouteResult<'startDiscovery'>;
+  const { flake: locked, name } = await netboot.builds
+    .lock(flake, [call.body.installer], call.signal)
+    .catch(throwNixError);
   return await call.change({
     type: 'discoveryStart',
     name,
@@ -161,11 +172,12 @@ async function acceptMachine(call: Call<'acceptMachine'>): Promise<RouteResult<'
   serverFor(state, self);
   const machine = findMachine((await allMachines(call, state)).machines, body.machine);
   const server = serverFor(state, machine.server);
-  if (server.name !== self || netboot === undefined) return (await pass(call, server)) as RouteResult<'acceptMachine'>;
+  if (server.name !== self || netboot === undefined)
+    return (await forwardTo(call, server)) as RouteResult<'acceptMachine'>;
   const locked = await netboot.builds
     .lock(flakeFor(state, body.flake), configurationsOf(name, body.class), call.signal)
-    .catch(ofNix);
-  const layout = await netboot.builds.layout(locked, call.signal).catch(ofNix);
+    .catch(throwNixError);
+  const layout = await netboot.builds.layout(locked, call.signal).catch(throwNixError);
   const { changed, index } = await call.command({
     type: 'installAccept',
     ...body,

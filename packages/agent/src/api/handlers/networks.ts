@@ -1,4 +1,4 @@
-/** Networks and changes to them. */
+/** Handlers for networks, link profiles and traffic shaping. */
 
 import { NETWORK_LIST_MAX } from '@n3x/core/api/network-schemas';
 import type { RouteResult } from '@n3x/core/api/routes';
@@ -7,7 +7,7 @@ import { underlayOf } from '@n3x/core/host/networks/host-networks';
 import type { Command } from '@n3x/core/machine/command';
 import { unmatchedEnd } from '@n3x/core/machine/network/rules';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { builtInFigures, SHAPES } from '@n3x/core/model/host/link-profile';
+import { builtInParams, SHAPES } from '@n3x/core/model/host/link-profile';
 import { addressTexts } from '@n3x/core/model/network/allocated-texts';
 import { FAMILIES } from '@n3x/core/model/network/ip';
 import type { Network } from '@n3x/core/model/network/network';
@@ -60,7 +60,9 @@ async function getNetwork(call: Call<'getNetwork'>): Promise<RouteResult<'getNet
   };
 }
 
-/** Throws if the user asks for packets that do not fit through this host's own link in a VXLAN. */
+/**
+ * Throws `N3X_REFUSED` if the MTU of a new VXLAN network, with the VXLAN's overhead, exceeds that of this host's link.
+ */
 export async function refuseLargePackets(
   call: Pick<Call, 'stateNow' | 'backend'>,
   { name, spec }: Call<'createNetwork'>['body'],
@@ -105,7 +107,7 @@ async function shapeVm(call: Call<'shapeVm'>): Promise<RouteResult<'shapeVm'>> {
 async function listLinkProfiles(call: Call<'listLinkProfiles'>): Promise<RouteResult<'listLinkProfiles'>> {
   const { cluster, index } = await call.stateFor(call.query.consistency);
   const items = [
-    ...SHAPES.map((name) => ({ name, links: builtInFigures(name) })),
+    ...SHAPES.map((name) => ({ name, links: builtInParams(name) })),
     ...(cluster?.linkProfiles ?? []).map(({ name, links }) => ({ name, links })),
   ];
   return { items, index, stale: call.query.consistency === 'stale' };

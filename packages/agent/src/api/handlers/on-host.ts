@@ -1,4 +1,4 @@
-/** Requests that only the named host can answer. Any other host passes them on, once. */
+/** Helpers for requests that only the named host can answer. Any other host forwards them, at most once. */
 import { N3xError } from '@n3x/core/base/errors';
 import type { Host } from '@n3x/core/model/host/host';
 import type { z } from 'zod';
@@ -12,22 +12,25 @@ import { openTunnel } from './vm-streams.ts';
 /** The parts of a request that do not depend on its route. */
 type AnyCall = Pick<Call, 'backend' | 'request' | 'timeoutMs' | 'stateFor'>;
 
-/** The other host that must answer. Undefined when it is this one. */
-export async function elsewhere(call: AnyCall, name: string): Promise<Host | undefined> {
+/** Returns the host with this name if the request must be forwarded to it; undefined if it is this host. */
+export async function remoteHost(call: AnyCall, name: string): Promise<Host | undefined> {
   const state = await call.stateFor('linearizable');
   const host = knownHost(state, name);
   return host.id === call.backend.local().hostId ? undefined : host;
 }
 
-/** The JSON document with which `host` answers the same request. */
-export async function pass(call: AnyCall, host: Host): Promise<unknown> {
-  mayPass(call, host.name);
+/** Forwards the request to `host`, and returns the JSON document of its answer. */
+export async function forwardTo(call: AnyCall, host: Host): Promise<unknown> {
+  refuseSecondHop(call, host.name);
   const place = { type: 'there' as const, hostId: host.id, hostName: host.name };
   const tunnel = await openTunnel(call.backend, place, call.timeoutMs, '');
   return await askHost(tunnel, call.request, call.timeoutMs, host.name);
 }
 
-/** The checked answer of another host. It cannot answer under a false name. It needs no quorum. */
+/**
+ * Forwards the request to the named host, and validates its answer with `schema`. The answer's `host` is overwritten,
+ * so that no host can answer under a false name. It needs no quorum.
+ */
 export async function answerOf<T>(
   call: AnyCall & Pick<Call, 'stateNow'>,
   name: string,
@@ -36,14 +39,16 @@ export async function answerOf<T>(
   const state = call.stateNow();
   const host = knownHost(state, name);
   const details = { host: name };
-  const answer = await withDeadline(pass(call, host), call.timeoutMs, 'it', () => undefined).catch((error: unknown) => {
-    const code = error instanceof N3xError ? error.code : undefined;
-    if (code === 'N3X_NOT_FOUND')
-      throw new N3xError('N3X_VERSION', `the n3xd of host ${name} is too old for this: upgrade it`, { details });
-    throw code === 'N3X_TIMEOUT'
-      ? new N3xError('N3X_UNREACHABLE', `host ${name} does not answer in time`, { details })
-      : error;
-  });
+  const answer = await withDeadline(forwardTo(call, host), call.timeoutMs, 'it', () => undefined).catch(
+    (error: unknown) => {
+      const code = error instanceof N3xError ? error.code : undefined;
+      if (code === 'N3X_NOT_FOUND')
+        throw new N3xError('N3X_VERSION', `the n3xd of host ${name} is too old for this: upgrade it`, { details });
+      throw code === 'N3X_TIMEOUT'
+        ? new N3xError('N3X_UNREACHABLE', `host ${name} does not answer in time`, { details })
+        : error;
+    },
+  );
   const parsed = schema.safeParse(answer);
   if (parsed.success) return { ...parsed.data, host: name };
   throw new N3xError('N3X_VERSION', `this n3xd cannot read the answer of host ${name}: ask that host itself`, {
@@ -51,13 +56,13 @@ export async function answerOf<T>(
   });
 }
 
-/** Throws when another host has passed the request on already. */
-export function mayPass({ request }: Pick<AnyCall, 'request'>, name: string): void {
+/** Throws `N3X_CONFLICT` if another host has already forwarded the request. */
+export function refuseSecondHop({ request }: Pick<AnyCall, 'request'>, name: string): void {
   if (request.raw.headers[FORWARDED_HEADER] === undefined) return;
   throw new N3xError('N3X_CONFLICT', `this request must now go to host ${name}: try again`);
 }
 
 /** Whether a host has refused to propose a command because it is a confined agent. */
-export function isOfAgent(error: unknown): error is N3xError {
+export function isAgentRefusal(error: unknown): error is N3xError {
   return error instanceof N3xError && error.code === 'N3X_FORBIDDEN' && error.details?.['agent'] !== undefined;
 }

@@ -93,7 +93,7 @@ async function getPolicy(call: Call<'getPolicy'>): Promise<RouteResult<'getPolic
 }
 
 /** Warns about typos that the schema cannot find. A `forbid` for a wrong name protects nothing. */
-function unknownNames(state: ClusterState, text: string): string[] {
+function unknownNameNotes(state: ClusterState, text: string): string[] {
   const notes = [...text.matchAll(/\b(Project|User)::"([\w.-]{1,64})"/g)].flatMap(([, type = '', name = '']) => {
     const found = type === 'User' ? state.table('user').get(name) : findProject(state, name);
     return found === undefined ? [`the policy names ${type.toLowerCase()} ${name}, which does not exist`] : [];
@@ -106,7 +106,7 @@ async function setPolicy(call: Call<'setPolicy'>): Promise<RouteResult<'setPolic
   const { name } = call.params;
   const { text, check } = call.body;
   await checkPolicy(name, text, call.signal);
-  const notes = unknownNames(call.stateNow(), text);
+  const notes = unknownNameNotes(call.stateNow(), text);
   if (check) return { changed: false, index: call.stateNow().index, notes };
   const { changed, index } = await call.command({ type: 'policySet', name, text, language: POLICY_LANGUAGE });
   await call.stateAt(index);

@@ -1,7 +1,7 @@
 /** Reads and switches the power of a host. The answering host sends the packets, so this needs no quorum. */
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
-import { cutObstacle, isHeard, orderForBmc, type PowerOrder } from '@n3x/core/machine/host/power-switch';
+import { isHeard, orderForBmc, type PowerOrder, whyNoPowerCut } from '@n3x/core/machine/host/power-switch';
 import type { Host } from '@n3x/core/model/host/host';
 import type { Bmc, PowerMethod } from '@n3x/core/model/host/power-method';
 import { IPMI_RUN_MS, Ipmi } from '../../drivers/power/ipmi.ts';
@@ -36,9 +36,12 @@ interface Target {
   readonly deadline: number;
 }
 
-/** The latest orders, so that a retry does not cycle a machine twice. */
+/** The answers of the latest power orders, by request, so that a retry does not cycle a machine twice. */
 const remembered = new Map<string, Promise<Answer>>();
-/** A BMC has few sessions. So readers share a run, and a host takes one order at a time. Both go by the host's uid. */
+/**
+ * A BMC has few sessions. So concurrent reads share one run of ipmitool, and each host takes one order at a time. Both
+ * collections are keyed by the host's uid.
+ */
 const reading = new Map<string, Promise<'on' | 'off'>>();
 const switching = new Set<string>();
 
@@ -46,6 +49,7 @@ function refusal(message: string): N3xError {
   return new N3xError('N3X_REFUSED', message);
 }
 
+/** Waits briefly for a read barrier. Returns whether it has passed, which shows that this host has a quorum. */
 async function catchUp({ backend, caller, timeoutMs, signal }: PowerCall): Promise<boolean> {
   try {
     await backend.readBarrier({ timeoutMs: Math.min(CATCH_UP_MS, timeoutMs / 4), signal });
@@ -88,7 +92,7 @@ export async function readPower(call: PowerCall): Promise<RouteResult<'getPowerS
   return { ...about, reachable, power: await power };
 }
 
-/** Throws unless the host can lose its power without force. */
+/** Throws unless it is safe to cut the host's power. `--force` skips this check. */
 async function guardCut(call: PowerCall, { about, hasQuorum }: Target): Promise<void> {
   // The other hosts may have a quorum, and run VMs there.
   if (!hasQuorum) {
@@ -98,16 +102,16 @@ async function guardCut(call: PowerCall, { about, hasQuorum }: Target): Promise<
   }
   const state = call.stateNow();
   const host = knownHost(state, about.host);
-  const obstacle = cutObstacle(state, host);
+  const obstacle = whyNoPowerCut(state, host);
   if (obstacle !== undefined) throw refusal(`${obstacle}, or add --force`);
   const taken = isHeard(host) ? await claimTurn(call, host, 'host power', AWAY_MS) : undefined;
   if (taken !== undefined) throw refusal(`${taken}; try again later, or add --force`);
 }
 
-/** Returns whether the BMC got an order. */
+/** Sends the order to the host's BMC, unless the power is already as wanted. Returns whether it has sent one. */
 async function orderBmc(call: PowerCall, target: Target, bmc: Bmc, request: PowerRequest): Promise<boolean> {
   const { name, id } = target.host;
-  // Its answer and its audit line could be lost with it.
+  // A host must not cut its own power, because its answer and its audit line could be lost.
   if (request.order !== 'on' && id === call.backend.local().hostId)
     throw refusal(`host ${name} cannot cut its own power: run this on another server, or use \`n3xctl host reboot\``);
   const ipmi = await connect(call, target, bmc);
@@ -132,7 +136,7 @@ async function perform(call: PowerCall, request: PowerRequest): Promise<Answer> 
       throw refusal(`host ${host.name} has Wake-on-LAN, which can only switch it on: ${what} needs a BMC`);
     }
     await call.caller.record();
-    // Also for a host that counts as reachable: it may have gone a moment ago.
+    // Also wake a host that counts as reachable: it may have gone down a moment ago.
     await wake(method, about.from);
     return { ...about, changed: true };
   }
@@ -155,7 +159,7 @@ export async function switchPower(call: PowerCall, request: PowerRequest): Promi
   try {
     return await answer;
   } catch (error) {
-    // Only a silent BMC may have taken the order.
+    // Only a BMC that did not answer may have taken the order. After any other failure, a retry may run again.
     if (!(error instanceof N3xError) || error.code !== 'N3X_UNREACHABLE') remembered.delete(key);
     throw error;
   }

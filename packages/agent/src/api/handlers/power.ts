@@ -16,8 +16,9 @@ const REBOOT_LOCK = 'n3x-reboot';
 const ANNOUNCED_MS = 5_000;
 
 /**
- * Counts a voter as away for `ttlMs`, so that the quorum check of a second order sees it. After that, it counts as away
- * only if it has announced its shutdown or is unreachable. Returns the reason if the log refuses the claim.
+ * Claims the reboot lock for a voter that is about to go down. It then counts as away for `ttlMs`, so that the quorum
+ * check of a second order sees it. After that, it counts as away only if it has announced its shutdown or is
+ * unreachable. Returns the reason if the claim is refused.
  */
 export async function claimTurn(
   call: Pick<Call, 'backend' | 'command'>,
@@ -48,7 +49,11 @@ async function getHostPower(call: Call<'getHostPower'>): Promise<RouteResult<'ge
   return { host: host.name, bootId: await backend.power.bootId(), problem: backend.power.problem ?? null, obstacle };
 }
 
-async function goDown(
+/**
+ * Reboots or powers off the named host, and forwards the request if that is another host. Does nothing if the request
+ * has a `bootId` and the host has booted since.
+ */
+async function orderShutdown(
   call: Call<'rebootHost'> | Call<'powerOffHost'>,
   action: PowerAction,
 ): Promise<RouteResult<'rebootHost'>> {
@@ -60,7 +65,10 @@ async function goDown(
   return { host: name, changed: !hasBooted && (await backend.power.order(action, name)) };
 }
 
-/** `POST /v1/hosts/:name/reboot`. The host that takes the request judges it, because the named one may be behind. */
+/**
+ * `POST /v1/hosts/:name/reboot`. The host that takes the request checks whether the reboot is safe, because the named
+ * host's state may be behind.
+ */
 async function rebootHost(call: Call<'rebootHost'>): Promise<RouteResult<'rebootHost'>> {
   const { name } = call.params;
   if (!call.body.force && call.caller.arrival.isForwarded !== true) {
@@ -71,12 +79,12 @@ async function rebootHost(call: Call<'rebootHost'>): Promise<RouteResult<'reboot
       throw new N3xError('N3X_REFUSED', `${obstacle}; try again later, or add --force`, { details: { name } });
     }
   }
-  return await goDown(call, 'reboot');
+  return await orderShutdown(call, 'reboot');
 }
 
 /** `POST /v1/hosts/:name/poweroff` */
 function powerOffHost(call: Call<'powerOffHost'>): Promise<RouteResult<'powerOffHost'>> {
-  return goDown(call, 'poweroff');
+  return orderShutdown(call, 'poweroff');
 }
 
 /** `POST /v1/local/run-alone` */

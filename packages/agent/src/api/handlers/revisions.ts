@@ -38,7 +38,10 @@ async function updateVm(call: Call<'updateVm'>): Promise<RouteResult<'updateVm'>
   };
 }
 
-/** A flake in the Nix store gives the same runner again. That helps only a VM whose runner is unknown or broken. */
+/**
+ * Refuses a rebuild that cannot change anything: a flake in the Nix store gives the same runner again. The rebuild is
+ * allowed if the VM's runner is unknown or broken.
+ */
 function refuseSameBuild({ name, spec, status }: Vm, next: VmSpec): void {
   if (spec.source.kind !== 'flake' || !isInStore(spec.source.ref) || !isDeepStrictEqual(spec, next)) return;
   if (status.built?.runner !== status.currentRunner) return;
@@ -72,8 +75,9 @@ interface Builds {
 }
 
 /**
- * Generation of the last build that was ready and is another one than the present. After an update that failed, the present
- * one is itself a return to an earlier build. Undefined while a new build has not proved itself: then the last one counts.
+ * Returns the generation of the last build that became ready and differs from the present build. That skips the present
+ * runner, which after a failed update is itself a return to an earlier build. Undefined while a new build has not
+ * proved itself: then the last build counts.
  */
 export function earlierBuild({ revision, revisions = [] }: Builds): number | undefined {
   const present = revision?.runner;

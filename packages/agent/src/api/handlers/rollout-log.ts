@@ -5,7 +5,7 @@ import { hostsOf, listed } from '@n3x/core/machine/rollout/guard';
 import type { Call } from '../calls/call.ts';
 import { forwardRequest } from '../calls/forward.ts';
 import { knownObject } from '../calls/unknown-object.ts';
-import { mayPass } from './on-host.ts';
+import { refuseSecondHop } from './on-host.ts';
 import { trackPart } from './rollout-part.ts';
 import { openTunnel } from './vm-streams.ts';
 
@@ -24,7 +24,7 @@ export async function getRolloutLog(call: Call<'getRolloutLog'>): Promise<void> 
   }
   const { host: hostName, hostId } = one;
   if (hostId !== backend.local().hostId) {
-    mayPass(call, hostName);
+    refuseSecondHop(call, hostName);
     const tunnel = await openTunnel(backend, { type: 'there', hostId, hostName }, timeoutMs, '');
     return await forwardRequest(tunnel, request, reply, timeoutMs, hostName, '');
   }

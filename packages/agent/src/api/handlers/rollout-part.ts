@@ -1,7 +1,7 @@
-/** Notices how far a host is in its rollout, so that a log that is followed can end. */
+/** Tracks a host's progress in its rollout, so that a stream that follows its log can end. */
 import { hostOf } from '@n3x/core/machine/rollout/guard';
 import type { Rollout } from '@n3x/core/model/rollout/rollout';
-import { isThrough } from '@n3x/core/model/rollout/rollout-host';
+import { isHostDone } from '@n3x/core/model/rollout/rollout-host';
 import type { ApiBackend } from '../calls/backend.ts';
 
 /** Time in ms for the last lines to arrive. */
@@ -28,8 +28,8 @@ export function trackPart(backend: ApiBackend, { name, createdIndex }: Rollout, 
     if (one?.step === 'building') return;
     built.abort();
     clearTimeout(timer);
-    // A host that is taken back is not through any more.
-    if (one === undefined || isThrough(one)) timer = setTimeout(() => through.abort(), LINGER_MS);
+    // A host that is being rolled back no longer counts as finished.
+    if (one === undefined || isHostDone(one)) timer = setTimeout(() => through.abort(), LINGER_MS);
   };
   const unsubscribe = backend.subscribe({ changed: check, reset: check });
   check();

@@ -1,4 +1,7 @@
-/** Secrets and the recovery key. */
+/**
+ * Handlers for secrets and the recovery key. A wrap is a secret's data key, encrypted so that only one reader, such as
+ * a host, can open it.
+ */
 import { timingSafeEqual } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RouteResult } from '@n3x/core/api/routes';
@@ -30,7 +33,10 @@ const POLL_MS = 50;
 
 type AnyCall = Pick<Call, 'backend' | 'caller' | 'stateNow' | 'timeoutMs' | 'signal'>;
 
-/** The keys of this host. Values never pass through an agent. */
+/**
+ * Returns this host's keyring. Throws `N3X_FORBIDDEN` unless the host is a server, because values of secrets never pass
+ * through an agent.
+ */
 export async function serverKeyring(call: AnyCall): Promise<Keyring> {
   const { hostId, name } = call.backend.local();
   const all = servers(call.stateNow());
@@ -40,7 +46,10 @@ export async function serverKeyring(call: AnyCall): Promise<Keyring> {
   throw new N3xError('N3X_FORBIDDEN', message);
 }
 
-/** Checks the right to change a file on hosts. `apply` refuses the command if the secret is no longer at the returned index. */
+/**
+ * Requires `secret.deliver` if hosts get the secret as a file. Returns the secret's `changedIndex`, or 0 if it does not
+ * exist. The state machine refuses the command if the secret has changed since.
+ */
 function checkedBase({ caller }: AnyCall, secret: Secret | undefined): number {
   if (secret === undefined) return 0;
   const { name, hosts, changedIndex } = secret;
@@ -49,8 +58,8 @@ function checkedBase({ caller }: AnyCall, secret: Secret | undefined): number {
   return changedIndex;
 }
 
-/** Waits for a limited time until `open` finds nothing, and returns what is left. */
-async function settled<T>(call: AnyCall, open: (state: ClusterState) => T[]): Promise<T[]> {
+/** Polls until `open` returns an empty list or the time is up. Returns the items that are left. */
+async function pollUntilEmpty<T>(call: AnyCall, open: (state: ClusterState) => T[]): Promise<T[]> {
   const deadline = performance.now() + Math.min(WRAPS_MS, call.timeoutMs / 3);
   while (open(call.stateNow()).length > 0 && performance.now() < deadline && !call.signal.aborted) await sleep(POLL_MS);
   return open(call.stateNow());
@@ -76,9 +85,12 @@ function checkedValue({ params: { name }, body: { value, encoding } }: Call<'set
   return bytes;
 }
 
-/** Warns about ways to lose a secret. Hosts make their keys at the first secret, so this waits for them. */
-async function risks(call: AnyCall, name: string): Promise<Note[]> {
-  const late = await settled(call, (state) => {
+/**
+ * Returns warnings about how the secret could be lost. Hosts generate their keys at the first secret, so this first
+ * waits for the servers to be able to read it.
+ */
+async function lossRiskNotes(call: AnyCall, name: string): Promise<Note[]> {
+  const late = await pollUntilEmpty(call, (state) => {
     const secret = state.table('secret').get(name);
     return servers(state).filter((host) => host.reachable && secret !== undefined && !canOpen(host, secret));
   });
@@ -136,7 +148,7 @@ async function setSecret(call: Call<'setSecret'>): Promise<RouteResult<'setSecre
     throw new N3xError('N3X_CONFLICT', message, { details: { name } });
   }
   const ofTargets = known === undefined || isSame === true ? [] : changedKeyNotes(state, known);
-  const notes = [...ofTargets, ...(await risks(call, name))];
+  const notes = [...ofTargets, ...(await lossRiskNotes(call, name))];
   return { changed, index, version, restarts: Number(values?.['restarts']), ...noteLists(notes) };
 }
 
@@ -201,7 +213,7 @@ async function setRecoveryKey(call: Call<'setRecoveryKey'>): Promise<RouteResult
   }
   const { changed, index } = await call.command({ type: 'secretRecovery', ...call.body });
   await call.stateAt(index);
-  const { length } = await settled(call, (state) =>
+  const { length } = await pollUntilEmpty(call, (state) =>
     [...state.table('secret').all()].filter((one) => !isRecoverable(state, one)),
   );
   const note = `it does not open ${length} of the secrets yet: see \`n3xctl secret list -A -o wide\``;
@@ -220,7 +232,8 @@ async function unlockSecrets(call: Call<'unlockSecrets'>): Promise<RouteResult<'
       'N3X_INVALID',
       'this is not a recovery key: it needs a valid line that starts with AGE-SECRET-KEY-1',
     );
-  // The host proposes the wraps on its own account, so no entry of the log names the caller.
+  // The host proposes the wraps in its own name, so no entry of the log names the caller. The audit log must therefore
+  // record the request here.
   await call.caller.record();
   await keyring.announce(call);
   const state = call.stateNow();

@@ -74,9 +74,9 @@ async function planSet(call: Call<'planSet'>): Promise<View> {
   for (const need of specNeeds(state, name, template)) call.caller.require(need);
   const vms = draftMembers(state, state.cluster, body);
   const over = setQuotaExcess(state, name, template, replicas);
-  const most = over?.allowed ?? replicas;
-  const members = shown(placeTogether(state, vms.slice(0, most), call.backend.local().hostId ?? 0));
-  const rest = vms.slice(most).map((vm) => ({
+  const allowedCount = over?.allowed ?? replicas;
+  const members = shown(placeTogether(state, vms.slice(0, allowedCount), call.backend.local().hostId ?? 0));
+  const rest = vms.slice(allowedCount).map((vm) => ({
     name: vm.name,
     host: null,
     choice: null,

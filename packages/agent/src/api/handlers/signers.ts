@@ -4,7 +4,7 @@ import { isWhole } from '@n3x/core/model/user/damaged-keys';
 import { parseSshKey } from '@n3x/core/model/user/ssh-key';
 
 const OPTION = '(?:cert-authority|(?:namespaces|valid-after|valid-before)="[^"]*")';
-/** One field of names, perhaps one of options, and the rest. */
+/** Matches a line: one field of names, an optional field of options, and the rest, which it captures. */
 const ENTRY = new RegExp(`^(?:"[^"]+"|[^\\s"]+)\\s+(?:${OPTION}(?:,${OPTION})*\\s+)?(.*)$`, 'i');
 
 function isEntry(line: string): boolean {
@@ -12,7 +12,10 @@ function isEntry(line: string): boolean {
   return key !== undefined && isWhole(key);
 }
 
-/** Throws `N3X_INVALID`. The message quotes nothing, because the file may be a private key. */
+/**
+ * Throws `N3X_INVALID` unless the file has at least one entry, and all are valid. The message quotes nothing, because
+ * the file may be a private key.
+ */
 export function checkSigners(text: string): void {
   const lines = text.split('\n').map((line, at) => ({ line: line.trim(), number: at + 1 }));
   const entries = lines.filter(({ line }) => line !== '' && !line.startsWith('#'));

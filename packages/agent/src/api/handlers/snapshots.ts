@@ -126,7 +126,11 @@ async function snapshotVm(call: Call<'snapshotVm'>): Promise<RouteResult<'snapsh
   return { ...answer, ...noteFields(snapshotGapNotes(knownVm(call.stateNow(), name))) };
 }
 
-/** Only a VM that runs needs the rights to stop and start it. Until all hosts are upgraded, its refusal says how to stop it. */
+/**
+ * Returns the field `restart` for a restore command, if it was requested and the VM runs. So only a running VM needs
+ * the rights to stop and start it. Before command format 8 the field is left out, and the refusal for a running VM says
+ * how to stop it.
+ */
 function restartOf(state: ClusterState, vm: Vm | undefined, isAsked = false): { restart?: true } {
   // A retry must repeat the command of its first attempt.
   const runs = vm?.power === 'running' || vm?.stoppedForRestore !== undefined;
@@ -165,7 +169,7 @@ function newestOfAll(state: ClusterState, snapshots: readonly Snapshot[], vm: Vm
   throw new N3xError('N3X_NOT_FOUND', message);
 }
 
-/** Makes a command take effect that gives a VM the volumes of a snapshot. */
+/** Runs a command that gives a VM the volumes of a snapshot, and builds the answer. */
 async function replaceVolumes(
   call: Call<'restoreVm'> | Call<'failoverVm'>,
   vm: Vm,

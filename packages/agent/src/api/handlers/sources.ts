@@ -10,7 +10,8 @@ import type { Call } from '../calls/call.ts';
 export async function updateSources(call: Call<'updateSources'>): Promise<RouteResult<'updateSources'>> {
   const state = await call.stateFor('linearizable');
   const before = state.cluster.sources ?? {};
-  // A download takes minutes. If the command will be refused anyway, it says why at once.
+  // A download takes minutes. If the command will be refused anyway, propose it first, so that the user gets the reason
+  // at once.
   if (!inForce(state, SOURCES_SINCE) || isConfined(state, call.backend.local().hostId)) {
     await call.command({ type: 'clusterSourcesSet' });
     throw new N3xError('N3X_CONFLICT', 'the cluster has changed during the request: try again');

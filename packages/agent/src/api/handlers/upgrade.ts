@@ -40,7 +40,10 @@ export interface GuestUpgrade {
   readonly what: string;
   /** Whether one direction may end before the other. */
   readonly halfOpen: boolean;
-  /** Throws if the VM does not offer it. The first host checks that, because the VM's host may be too old to know. */
+  /**
+   * Throws if the VM does not offer this connection. The host that takes the request checks this, because the VM's host
+   * may be too old to know.
+   */
   check?(vm: Vm): void;
   /** Opens it on this host, which runs the VM. It ends with the signal, which also fires when the VM leaves the host. */
   open(
@@ -57,13 +60,13 @@ interface Target {
   readonly place: VmPlace;
   /** What that host is needed for, in errors. */
   readonly role?: string;
-  /** Calls back when the object leaves that host, until the result is called. */
+  /** Calls `onLeft` when the object leaves that host. Returns a function that stops watching. */
   whenLeft?(onLeft: () => void): () => void;
   /** Opens the connection, if the place is this host. */
   open(query: URLSearchParams, signal: AbortSignal, principal: string): Promise<GuestStreams>;
 }
 
-/** A kind of connection to the host of another object than a VM. */
+/** A kind of connection to the host of an object that is not a VM. */
 export interface HostUpgrade extends Pick<GuestUpgrade, 'what' | 'halfOpen'> {
   readonly operation: 'openImageUpload';
   /** Finds that host in a current state, or throws. */
@@ -157,8 +160,8 @@ export function refuse(socket: Duplex, answer: ErrorAnswer): void {
 }
 
 /**
- * Checks and records a request that has passed the gate, and opens its streams. `signal` must fire when the client has
- * left. `onDenied` is called if the caller loses the permission later.
+ * Checks and records an authenticated request, and opens its streams. `signal` must fire when the client has left.
+ * `onDenied` is called if the caller loses the permission later.
  */
 export async function openUpgrade(
   backend: ApiBackend,

@@ -59,7 +59,7 @@ async function getHostUsageHistory(call: Call<'getHostUsageHistory'>): Promise<H
   };
 }
 
-/** What a host has about a VM, or why it does not say. */
+/** Returns one host's part of a VM's history, or the error if the host does not provide it. */
 async function partOf(call: Call<'getVmUsageHistory'>, host: Host, vm: Vm, endMs: number): Promise<Part | N3xError> {
   if (host.id === call.backend.local().hostId) return await readHere(call, vmFile(vm.uid), VM_METRICS);
   try {
@@ -75,7 +75,10 @@ async function partOf(call: Call<'getVmUsageHistory'>, host: Host, vm: Vm, endMs
   }
 }
 
-/** The history from the VM's keeper. Without one, any host may have it. */
+/**
+ * Collects a VM's history from its keeper: the VM's host, or else the host with its data. Without a keeper, it asks all
+ * reachable hosts.
+ */
 async function gather(call: Call<'getVmUsageHistory'>, vm: Vm): Promise<Part> {
   const state = call.stateNow();
   const keeper = state.host(keeperOf(vm));

@@ -1,4 +1,7 @@
-/** Usage of hosts and VMs, and reports of guests. It needs no quorum. Another host is believed only about itself and the VMs assigned to it. */
+/**
+ * Handlers for the current usage of hosts and VMs, and for reports of guests. They need no quorum. Another host's
+ * answer is trusted only about that host and the VMs assigned to it.
+ */
 import { ROUTES, type RouteResult } from '@n3x/core/api/routes';
 import type { Usage, VmUsage } from '@n3x/core/api/usage-routes';
 import { isUnknownRoute, N3xError } from '@n3x/core/base/errors';
@@ -13,32 +16,35 @@ import { hostRates, vmRates } from '../../drivers/usage/rates.ts';
 import type { Call } from '../calls/call.ts';
 import { askHost } from '../calls/forward.ts';
 import { knownHost, knownProject, unknownObject } from '../calls/unknown-object.ts';
-import { mayPass } from './on-host.ts';
+import { refuseSecondHop } from './on-host.ts';
 import { openTunnel } from './vm-streams.ts';
 
 type AnyCall = Pick<Call, 'backend' | 'caller' | 'request' | 'stateNow'>;
 
-/** Time in ms for the way to the host of a guest. It is short, because `vm show` waits for it. */
+/** Time limit in ms for reaching the host of a guest. It is short, because `vm show` waits for it. */
 const HOST_MS = 1500;
 
 const isHere = (call: AnyCall, host: Host): boolean => host.id === call.backend.local().hostId;
 
 /** The usage of this host, and of the running VMs in `vms`. */
 async function measure(call: AnyCall, host: Host, vms: readonly Vm[]): Promise<RouteResult<'getHostUsage'>> {
-  const [interval, said] = await Promise.all([
+  const [interval, guestBytes] = await Promise.all([
     call.backend.usage.interval(),
     Promise.all(vms.map((vm) => call.backend.guestMemory(vm))),
   ]);
   const items = vms.flatMap((vm, at) => {
     const rates = vmRates(interval, vm);
     const { vcpu, memoryMib } = vmResources(vm);
-    const ofGuest = said[at] !== undefined && { guestMemoryBytes: said[at] };
+    const ofGuest = guestBytes[at] !== undefined && { guestMemoryBytes: guestBytes[at] };
     return rates === undefined ? [] : { name: vm.name, host: host.name, vcpu, memoryMib, ...rates, ...ofGuest };
   });
   return { host: { name: host.name, ...hostRates(interval) }, items };
 }
 
-/** The answer of another host to the same request. The time limit includes the whole answer. */
+/**
+ * Forwards the request to another host, and validates its answer with `schema`. The time limit includes the whole
+ * answer.
+ */
 export async function ask<T>(
   call: AnyCall,
   { id, name }: Host,
@@ -46,7 +52,7 @@ export async function ask<T>(
   limitMs: number,
   connectMs = limitMs,
 ): Promise<T> {
-  mayPass(call, name);
+  refuseSecondHop(call, name);
   const tunnel = await openTunnel(call.backend, { type: 'there', hostId: id, hostName: name }, connectMs, '');
   const failure = (what: string) =>
     new N3xError('N3X_UNREACHABLE', `host ${name} ${what}`, { details: { host: name } });
@@ -69,8 +75,8 @@ function visibleOn(call: AnyCall, host: Host, project?: string): Vm[] {
   );
 }
 
-/** The part of a host's answer that is about `vms`, once for each. */
-function believed(items: readonly VmUsage[], host: Host, vms: readonly Vm[]): VmUsage[] {
+/** Keeps only the items of a host's answer that name that host and one of `vms`, at most one per VM. */
+function trustedItems(items: readonly VmUsage[], host: Host, vms: readonly Vm[]): VmUsage[] {
   const open = new Set(vms.map(({ name }) => name));
   return items.filter((item) => item.host === host.name && open.delete(item.name));
 }
@@ -88,7 +94,7 @@ async function partOf(call: Call<'getUsage'>, host: Host, vms: readonly Vm[], li
   const { items, hosts, unanswered } = await ask(call, host, ROUTES.getUsage.answer.schema, limitMs);
   if (unanswered[0] !== undefined) throw new N3xError('N3X_DRIVER', unanswered[0].message);
   const itself = hosts.filter(({ name }) => name === host.name).slice(0, 1);
-  return { items: believed(items, host, vms), hosts: itself, unanswered };
+  return { items: trustedItems(items, host, vms), hosts: itself, unanswered };
 }
 
 /** `GET /v1/usage`. A host that gets it from another host answers only for itself. */
@@ -130,7 +136,7 @@ async function getHostUsage(call: Call<'getHostUsage'>): Promise<RouteResult<'ge
   const vms = visibleOn(call, host);
   if (isHere(call, host)) return await measure(call, host, vms);
   const answer = await ask(call, host, ROUTES.getHostUsage.answer.schema, call.timeoutMs);
-  return { host: { ...answer.host, name: host.name }, items: believed(answer.items, host, vms) };
+  return { host: { ...answer.host, name: host.name }, items: trustedItems(answer.items, host, vms) };
 }
 
 /** `GET /v1/vms/:name/usage` */
@@ -142,7 +148,7 @@ async function getVmUsage(call: Call<'getVmUsage'>): Promise<RouteResult<'getVmU
   if (host === undefined) return { usage: null };
   if (isHere(call, host)) return { usage: (await measure(call, host, [vm])).items[0] ?? null };
   const { usage } = await ask(call, host, ROUTES.getVmUsage.answer.schema, call.timeoutMs);
-  return { usage: believed(usage === null ? [] : [usage], host, [vm])[0] ?? null };
+  return { usage: trustedItems(usage === null ? [] : [usage], host, [vm])[0] ?? null };
 }
 
 /** `GET /v1/vms/:name/guest` */

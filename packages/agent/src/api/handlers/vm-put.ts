@@ -24,6 +24,7 @@ export function accessOfPut(backend: ApiBackend, caller: Caller, name: string): 
   return (creates ? ROUTES.createVm : ROUTES.putVm).access;
 }
 
+/** Returns the command that creates or updates the VM, depending on whether it exists. */
 function commandFor(call: Call<'putVm'>, state: ClusterState) {
   const { name } = call.params;
   const { spec, power } = call.body;

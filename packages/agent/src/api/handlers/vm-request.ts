@@ -1,6 +1,6 @@
 /**
- * The refusals of a VM or a set that its schema and the state machine do not have. Those two also read the log, so new
- * rules go here. A spec may keep a problem that its stored spec has.
+ * Validates a requested VM or set beyond its schema and the state machine. Those two also apply to existing log
+ * entries, so new rules go here. A spec may keep a problem that its stored spec already has.
  */
 
 import { parseKey } from '@n3x/core/api/key-text';
@@ -31,7 +31,10 @@ interface Wanted {
   readonly power?: Power | undefined;
 }
 
-/** Rejects with `N3X_INVALID` for a spec that can never work, or with `N3X_REFUSED`. Resolves with its doubts. */
+/**
+ * Rejects with `N3X_INVALID` for a spec that can never work, or with `N3X_REFUSED`. Resolves with notes on what is
+ * allowed but doubtful.
+ */
 export async function checkVmRequest(
   call: Pick<Call, 'backend' | 'request' | 'timeoutMs' | 'stateNow' | 'signal'>,
   { kind, name, spec, power }: Wanted,
@@ -81,7 +84,7 @@ function checkMaxLoss(state: ClusterState, name: string, spec: VmSpec): void {
   throw new N3xError('N3X_REFUSED', `--max-loss of VM ${name} needs replicas, but ${obstacle.text}: ${wayOut}`);
 }
 
-/** Inline modules with a key for this API. Only texts with a valid checksum count. */
+/** Returns an issue for each inline module that contains an n3x API key. Only keys with a valid checksum count. */
 function keysInModules({ source }: VmSpec): Issue[] {
   if (source.kind !== 'inline') return [];
   return source.modules.flatMap((module) => {

@@ -41,7 +41,7 @@ import type { Call } from '../calls/call.ts';
 import { forwardRequest } from '../calls/forward.ts';
 import { findJob, gapsOf, startJob, storedAs } from './backup-jobs.ts';
 import { findBackup, oneTarget, withRepository } from './backup-lookup.ts';
-import { mayPass } from './on-host.ts';
+import { refuseSecondHop } from './on-host.ts';
 import type { GuestUpgrade } from './upgrade.ts';
 import { checkSpec } from './vm-request.ts';
 import { openTunnel } from './vm-streams.ts';
@@ -78,7 +78,10 @@ function setNotes({ labels }: VmSpec): string[] {
   ];
 }
 
-/** Replicas and scheduled snapshots take room, and need rights of their own. So the user turns them on again. */
+/**
+ * Returns the commands that restore each volume's settings for replicas, snapshots and backups. A restore leaves them
+ * out, because replicas and scheduled snapshots take space and need their own rights.
+ */
 function protectionNotes(vm: string, { protections = [], excluded }: Manifest): string[] {
   return protections.flatMap(({ volume, replicateSeconds, replicas, snapshotSeconds, retention, backup }) => {
     const settings = [
@@ -95,7 +98,10 @@ function protectionNotes(vm: string, { protections = [], excluded }: Manifest): 
   });
 }
 
-/** Whether a VM gets its protection against deletion back, or a note on how it would. A copy gets none. */
+/**
+ * Returns true if the restored VM gets its protection against deletion back, false if there is nothing to restore, or
+ * else a note on how to protect it. A copy gets no protection.
+ */
 function protectionOf(call: RestoreCall, manifest: Manifest, name: string, after: string): boolean | string {
   const state = call.stateNow();
   if (manifest.protected !== true || after === 'test' || state.vm(manifest.name) !== undefined) return false;
@@ -121,7 +127,8 @@ async function create(
   if (job?.creates !== undefined) {
     return { job: findJob(call, state, job.name), notes: job.creates.leftOut?.map(({ message }) => message) ?? [] };
   }
-  // A backup is of a VM that n3x has accepted before. A file may come from anywhere.
+  // A backup's spec was accepted before, so its problems are tolerated. An imported file may come from anywhere, and is
+  // checked in full.
   checkSpec(wanted, of && wanted);
   const { declared } = manifest;
   if (of === undefined && declared?.some(({ fsType }) => fsType === 'share')) {
@@ -158,7 +165,7 @@ async function create(
       ? []
       : copyNotes(state, manifest.name, name, spec, host.id).map(({ message }) => message)),
     ...(after === 'test' ? [] : protectionNotes(name, manifest)),
-    // It is n3x that keeps the VM of a test on its host.
+    // n3x itself pins the VM of a test to its host, so a note that drains skip it would only confuse.
     ...specNotes(state, spec)
       .filter(({ code }) => after !== 'test' || code !== 'DrainsSkip')
       .map(({ message }) => message),
@@ -173,7 +180,8 @@ async function manifestOf(
   const text = await withRepository(call, oneTarget(call.stateNow(), target), (restic) =>
     restic.file(id, MANIFEST_FILE),
   );
-  // Under the name from before a rename, the VM would count as a copy, and lose its fixed addresses and ports.
+  // Use the VM's latest name. Under its name from before a rename, the VM would count as a copy, and lose its fixed
+  // addresses and ports.
   return { ...parseManifest(text, `backup ${shortId(id)}`), name: vm };
 }
 
@@ -279,7 +287,7 @@ export async function getVmExport(call: Call<'getVmExport'>): Promise<void> {
     throw new N3xError('N3X_CONFLICT', `job ${job.name} has no file to send`);
   await call.caller.record();
   if (job.hostId !== backend.local().hostId) {
-    mayPass(call, job.host);
+    refuseSecondHop(call, job.host);
     const role = ', which has the volumes';
     const tunnel = await openTunnel(
       backend,

@@ -1,4 +1,7 @@
-/** Logs and consoles. Any host accepts the request, but only the VM's host can answer it. */
+/**
+ * Serves VM logs, and has the forwarding helpers that consoles use too. Any host accepts such a request, but only the
+ * VM's host can answer it.
+ */
 
 import type { Duplex } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
@@ -40,7 +43,10 @@ export function placeOf(state: ClusterState, vm: Vm, localId: number | null, for
   return { type: 'there', hostId, hostName };
 }
 
-/** A stream to another host's API server. `role` says in errors what the host is needed for. Rejects with `N3X_UNREACHABLE` or `N3X_TIMEOUT`. */
+/**
+ * Opens a stream to another host's API server. `role` says in errors what the host is needed for. Rejects with
+ * `N3X_UNREACHABLE` or `N3X_TIMEOUT`.
+ */
 export async function openTunnel(
   backend: ApiBackend,
   place: VmPlace & { type: 'there' },
@@ -67,7 +73,7 @@ export async function getVmLogs(call: Call<'getVmLogs'>): Promise<void> {
   if (vm === undefined) throw unknownObject(state, 'vm', params.name);
   const place = placeOf(state, vm, backend.local().hostId, request.raw.headers[FORWARDED_HEADER] !== undefined);
   const left = new AbortController();
-  // A followed log ends when the VM leaves its host, because nothing more comes from there.
+  // A followed log ends when the VM leaves its host, because that host logs nothing more for it.
   const stop = query.follow ? whenVmLeaves(backend, vm, place.hostId, () => left.abort()) : () => undefined;
   try {
     if (place.type === 'here') await sendLog(call, vm.name, left.signal);
@@ -81,7 +87,10 @@ export async function getVmLogs(call: Call<'getVmLogs'>): Promise<void> {
   }
 }
 
-/** Ends `tunnel` after the VM has left, in case the host behind it is lost and does not end the stream itself. */
+/**
+ * Destroys `tunnel` shortly after `left` signals that the VM has left its host. That host may be lost, and then never
+ * ends the stream itself.
+ */
 export function cutLater(tunnel: Duplex, left: AbortSignal): void {
   const cut = (): void => {
     const timer = setTimeout(() => tunnel.destroy(), LEFT_LINGER_MS);

@@ -1,4 +1,4 @@
-/** VMs: their state, and requests to change it. */
+/** API handlers that list, create, delete, start, stop, restart and protect VMs. */
 
 import { randomUUID } from 'node:crypto';
 import type { BriefResult, RouteResult } from '@n3x/core/api/routes';
@@ -27,16 +27,19 @@ import { checkVmRequest } from './vm-request.ts';
 /** `GET /v1/vms` */
 function listVms(call: Call<'listVms'>): Promise<RouteResult<'listVms'> | BriefResult<'listVms'>> {
   const { project, view } = call.query;
-  const seen = (state: ClusterState): Vm[] => {
+  const visibleVms = (state: ClusterState): Vm[] => {
     if (project !== undefined && (findProject(state, project) ?? findProject(call.stateNow(), project)) === undefined)
       throw unknownObject(call.stateNow(), 'project', project);
     const vms = project === undefined ? state.vms() : vmsOfProject(state, project);
     return [...vms].filter(({ name }) => call.caller.sees('vm', name));
   };
-  if (view === 'brief') return call.list(call.query, (state) => seen(state).map((vm) => vmBrief(state, vm)));
-  // Today's clock would make every copy of the past look late.
+  if (view === 'brief') return call.list(call.query, (state) => visibleVms(state).map((vm) => vmBrief(state, vm)));
+  // A query for a past state omits these fields: measured against the current time, every copy of a VM's data would
+  // look overdue.
   const copies = (state: ClusterState, vm: Vm) => (isPast(call.query) ? {} : copiesFields(state, vm, Date.now()));
-  return call.list(call.query, (state) => seen(state).map((vm) => Object.assign(vmView(state, vm), copies(state, vm))));
+  return call.list(call.query, (state) =>
+    visibleVms(state).map((vm) => Object.assign(vmView(state, vm), copies(state, vm))),
+  );
 }
 
 /** `GET /v1/vms/:name` */
@@ -69,12 +72,12 @@ async function deleteVm(call: Call<'deleteVm'>): Promise<RouteResult<'deleteVm'>
 
 /** `POST /v1/vms/:name/start` */
 async function startVm(call: Call<'startVm'>): Promise<RouteResult<'startVm'>> {
-  return await change(call, { type: 'vmSetPower', name: call.params.name, power: 'running', ...condition(call) });
+  return await runVmCommand(call, { type: 'vmSetPower', name: call.params.name, power: 'running', ...condition(call) });
 }
 
 /** `POST /v1/vms/:name/stop` */
 async function stopVm(call: Call<'stopVm'>): Promise<RouteResult<'stopVm'>> {
-  return await change(call, {
+  return await runVmCommand(call, {
     type: 'vmSetPower',
     name: call.params.name,
     power: 'stopped',
@@ -85,17 +88,17 @@ async function stopVm(call: Call<'stopVm'>): Promise<RouteResult<'stopVm'>> {
 
 /** `POST /v1/vms/:name/restart` */
 async function restartVm(call: Call<'restartVm'>): Promise<RouteResult<'restartVm'>> {
-  return await change(call, { type: 'vmRestart', name: call.params.name, ...forceOf(call), ...condition(call) });
+  return await runVmCommand(call, { type: 'vmRestart', name: call.params.name, ...forceOf(call), ...condition(call) });
 }
 
 /** `POST /v1/vms/:name/protect` */
 async function protectVm(call: Call<'protectVm'>): Promise<RouteResult<'protectVm'>> {
-  return await change(call, { type: 'vmProtect', name: call.params.name, isOn: true, ...condition(call) });
+  return await runVmCommand(call, { type: 'vmProtect', name: call.params.name, isOn: true, ...condition(call) });
 }
 
 /** `POST /v1/vms/:name/unprotect` */
 async function unprotectVm(call: Call<'unprotectVm'>): Promise<RouteResult<'unprotectVm'>> {
-  return await change(call, { type: 'vmProtect', name: call.params.name, isOn: false, ...condition(call) });
+  return await runVmCommand(call, { type: 'vmProtect', name: call.params.name, isOn: false, ...condition(call) });
 }
 
 function forceOf({ query }: Call<'stopVm'> | Call<'restartVm'>): { force?: true } {
@@ -104,7 +107,11 @@ function forceOf({ query }: Call<'stopVm'> | Call<'restartVm'>): { force?: true 
 
 type ChangeCall = Call<'startVm'> | Call<'stopVm'> | Call<'restartVm'> | Call<'protectVm'> | Call<'unprotectVm'>;
 
-async function change(call: ChangeCall, command: Command): Promise<RouteResult<'startVm'>> {
+/**
+ * Runs a command on a VM and returns the changed VM. After a power command, the answer also has notes about the VM's
+ * pending changes.
+ */
+async function runVmCommand(call: ChangeCall, command: Command): Promise<RouteResult<'startVm'>> {
   const { name } = call.params;
   const before = call.backend.state()?.vm(name);
   const answer = await changedVm(call, name, await call.command(command));

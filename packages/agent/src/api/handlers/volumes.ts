@@ -1,6 +1,6 @@
-/** Volumes: listing, deleting, moving, attaching and recreating them. */
+/** API handlers that list, create, delete, move, attach, grow and recreate volumes. */
 
-import { allVolumes, seenVolumes, volumeNeed } from '@n3x/core/access/data-needs';
+import { allVolumes, visibleVolumes, volumeNeed } from '@n3x/core/access/data-needs';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ambiguousText, isVolumeUid, volumesCalled } from '@n3x/core/api/volume-ref';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -32,7 +32,7 @@ export function findVolume(state: ClusterState, ref: string, caller: Caller): Ow
   if (isVolumeUid(ref)) caller.require(volumeNeed(state, 'volume.get', ref));
   const byUid = volumeOf(state, ref);
   if (byUid !== undefined) return byUid;
-  const named = seenVolumes(state, (kind, project) => caller.seesIn(kind, project));
+  const named = visibleVolumes(state, (kind, project) => caller.seesIn(kind, project));
   const found = volumesCalled(ref, named);
   const [only] = found;
   if (only === undefined) {
@@ -90,7 +90,9 @@ async function deleteVolume(call: Call<'deleteVolume'>): Promise<RouteResult<'de
   return await call.change({ type: 'volumeDelete', uid });
 }
 
-/** The volume after a change. */
+/**
+ * Builds the answer to a request that changes a volume. Its `volume` is null if the volume does not exist in `state`.
+ */
 export function changedVolume(
   state: ClusterState,
   uid: string | undefined,
@@ -139,7 +141,8 @@ async function moveVolume(call: Call<'moveVolume'>): Promise<RouteResult<'moveVo
   const { host = '', pool } = call.body;
   const before = call.stateNow();
   const owned = volumeOf(before, uid);
-  // A small volume may have arrived by the time of the answer.
+  // The notes use the state before the command, because a small volume may have finished its move by the time of the
+  // answer.
   const notes = owned === undefined || pool === undefined ? [] : poolMoveNotes(before, owned, pool);
   const result = await call.command(
     pool === undefined ? { type: 'volumeMove', uid, host } : { type: 'volumePoolMove', uid, pool },
@@ -190,7 +193,10 @@ async function setVolume(call: Call<'setVolume'>): Promise<RouteResult<'setVolum
   return { ...answer, volume, ...noteFields([...notes, ...replicaNotes(state, vm)]) };
 }
 
-/** The leader has not chosen hosts for new settings yet, so this tells what it will find. Undefined without replicas. */
+/**
+ * Predicts why the VM cannot get all its replicas, since the leader has not chosen hosts for the new settings yet.
+ * Returns null if there is no problem, and undefined if the VM is not replicated.
+ */
 function replicaProblem(state: ClusterState, vm: Vm | undefined): string | null | undefined {
   const plan = vm && dataHostId(vm) !== undefined ? replicaPlan(state, vm) : undefined;
   return vm && plan && (chooseReplicaHosts(state, vm, plan, Date.now()).problem ?? null);
@@ -222,13 +228,16 @@ async function createVolume(call: Call<'createVolume'>): Promise<RouteResult<'cr
   const isLate = lateVolumes(vm, vm.status.bootedRunner).includes(uid ?? '');
   return {
     ...changedVolume(state, uid, result),
-    ...(isLate && { notes: lateNotes(vm, call.body.name) }),
+    ...(isLate && { notes: hotplugNotes(vm, call.body.name) }),
     ...(ended.length > 0 && { ended: noteFields(ended) }),
   };
 }
 
-/** What happens with a volume that a VM gets while it runs. */
-function lateNotes({ name: vm, spec, replication }: Vm, name: string): string[] {
+/**
+ * Returns the notes for a volume that was added to a running VM: when the guest gets the disk, how to mount it, and
+ * when failover works again.
+ */
+function hotplugNotes({ name: vm, spec, replication }: Vm, name: string): string[] {
   const { source } = spec;
   if (source.kind !== 'inline') return [];
   const { mountPoint } = source.volumes.find((one) => one.name === name) ?? {};

@@ -1,4 +1,7 @@
-/** Brings the ports and the certificate of a host into line with its situation. Only hosts that listen load this file. */
+/**
+ * Keeps the listening ports and the TLS certificate of the remote API in line with the host's configuration, role and
+ * addresses (its `Situation`). Only hosts that listen load this file.
+ */
 import type { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { describeError } from '@n3x/core/base/errors';
@@ -47,7 +50,7 @@ export class Listeners {
   #proxies = new Proxies([]);
   #keys: TlsKeys | undefined;
   #credentials: Credentials | undefined;
-  /** The last credentials that were compared with the stored certificate. */
+  /** The last credentials that were compared with the certificate on disk. */
   #kept: Credentials | undefined;
   /** The problems of the last round. The journal gets each only once. */
   #logged: readonly string[] = [];
@@ -63,7 +66,7 @@ export class Listeners {
     };
   }
 
-  /** When the certificate from a CA is valid. */
+  /** The validity period of the certificate from a CA, if the host uses one. */
   get validity(): HostFacts['certificate'] {
     const issued = this.#credentials?.issued;
     return issued && { fromMs: issued.validFromDate.getTime(), toMs: issued.validToDate.getTime() };
@@ -102,7 +105,7 @@ export class Listeners {
     return this.#keys !== undefined;
   }
 
-  /** Closes all ports except `kept`, with their connections. */
+  /** Closes all ports except `kept`, and ends their connections. */
   close(kept: RemoteConfig['listen'] = []): void {
     for (const [place, { host, port, listener }] of this.#open) {
       if (kept.some((one) => `${one.host} ${one.port}` === place)) continue;
@@ -112,14 +115,19 @@ export class Listeners {
     }
   }
 
-  /** The former certificate stays if the new one is unusable. A renewal replaces its two files one after the other. */
+  /**
+   * Updates the credentials from the host's own keys or from the configured files, and adds any trouble to `problems`.
+   * The former certificate stays if the new one is unusable, because a renewal replaces the two files one after the
+   * other.
+   */
   async #renew(situation: Situation, problems: string[]): Promise<void> {
     const { files } = situation.config;
     try {
       if (files === null) {
         this.#keys ??= await openTlsKeys(this.#host.dataDir);
         this.#credentials = ownCredentials(this.#keys, ownNames(situation), this.#credentials);
-        // A host that starts does not know the cluster's address yet.
+        // Store the certificate only once the host is a server. A host that is starting does not know the cluster's
+        // address yet.
         if (situation.role === 'server' && this.#credentials !== this.#kept) {
           this.#kept = await keepCertificate(this.#host.dataDir, this.#credentials);
           this.#credentials = this.#kept;
@@ -135,6 +143,7 @@ export class Listeners {
     }
   }
 
+  /** Opens the port, or gives the current certificate to its listener if it is already open. */
   async #serve({ host, port }: RemoteConfig['listen'][number]): Promise<void> {
     if (this.#credentials === undefined) return;
     const open = this.#open.get(`${host} ${port}`);
@@ -145,6 +154,7 @@ export class Listeners {
     this.#host.journal.log('info', 'remote.listening', { address: host, port: bound, pin: this.#credentials.pins[0] });
   }
 
+  /** Returns the URLs, pins and certificates with which clients reach this host. Undefined while no port is open. */
   #endpoint(situation: Situation): Endpoint | undefined {
     if (this.#credentials === undefined || this.#open.size === 0) return undefined;
     const { pins, certificates, issued } = this.#credentials;

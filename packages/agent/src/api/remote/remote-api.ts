@@ -1,4 +1,4 @@
-/** The remote API of one host. While it is off, it has no timer and loads no further code. */
+/** Runs the remote API (HTTP over TLS) of one host. While it is off, it has no timer and loads no further code. */
 import { isDeepStrictEqual } from 'node:util';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { HostFacts } from '@n3x/core/model/host/host';
@@ -9,15 +9,18 @@ import type { Listeners, RemoteHost } from './listeners.ts';
 /** Time in ms between two polls of the host's role, addresses and certificate files. */
 const POLL_MS = 2_000;
 
-/** The situation of a host. `view` is undefined while it has no cluster. */
+/**
+ * Collects what the remote API depends on: the host's configuration, addresses and role. `view` is undefined while the
+ * host has no cluster.
+ */
 export function situationOf(
   { name, remote, settings }: AgentConfig,
   addresses: readonly string[],
   view: { readonly state: ClusterState; readonly hostId: number } | undefined,
 ): Situation {
   const known = view?.state.host(view.hostId)?.settings.role;
-  const standing = known === undefined ? 'none' : 'server';
-  const role = settings.role === 'agent' || known === 'agent' ? 'agent' : standing;
+  const roleUnlessAgent = known === undefined ? 'none' : 'server';
+  const role = settings.role === 'agent' || known === 'agent' ? 'agent' : roleUnlessAgent;
   return { config: remote, name, addresses, role, clusterAddress: view?.state.cluster?.settings.address };
 }
 
@@ -39,19 +42,19 @@ export class RemoteApi {
     this.#onChange = onChange;
   }
 
-  /** Its part of the host's facts. */
+  /** The host facts that describe the remote API: its endpoint, and the validity of its certificate. */
   get facts(): RemoteFacts {
     return this.#facts;
   }
 
-  /** Whether a DNS name in lower case is one of this host. It works while the remote API is off, too. */
+  /** Whether a lower-case DNS name belongs to this host. This also works while the remote API is off. */
   hasName(name: string): boolean {
     return ownNames(this.#host.situation()).includes(name) || this.#listeners?.isCertified(name) === true;
   }
 
   /** Applies the current configuration. A port or file that does not work is logged and tried again. */
   refresh(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       const isOn = this.#host.situation().config.listen.length > 0;
       if (this.#isClosed || (!isOn && this.#listeners === undefined)) return;
       clearTimeout(this.#timer);
@@ -67,11 +70,11 @@ export class RemoteApi {
   }
 
   /**
-   * Replaces the TLS key by the next one, whose pin clients know already, and announces a new next one. Open connections
-   * go on. Returns false if the host never had a key. Rejects with `N3X_STORAGE`.
+   * Switches to the next TLS key, whose pin clients already know, and announces a new next key. Open connections
+   * continue. Returns false if the host never had a key. Rejects with `N3X_STORAGE`.
    */
   async rotate(): Promise<boolean> {
-    const rotated = await this.#inTurn(async () => await (await this.#load()).rotate());
+    const rotated = await this.#enqueue(async () => await (await this.#load()).rotate());
     await this.refresh();
     return rotated;
   }
@@ -79,7 +82,7 @@ export class RemoteApi {
   /** Closes all ports. The endpoint stays in the cluster's state, because the host will probably return. */
   close(): Promise<void> {
     this.#isClosed = true;
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       clearTimeout(this.#timer);
       this.#listeners?.close();
     });
@@ -91,7 +94,8 @@ export class RemoteApi {
     return this.#listeners;
   }
 
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+  /** Runs `work` after all earlier work has settled. */
+  #enqueue<T>(work: () => Promise<T>): Promise<T> {
     const result = this.#last.then(work, work);
     this.#last = result;
     return result;

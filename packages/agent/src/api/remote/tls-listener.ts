@@ -10,24 +10,25 @@ import type { Credentials } from '../../http/credentials.ts';
 import type { UnauthenticatedConnections } from '../../http/unauthenticated.ts';
 import type { ApiServer } from '../server.ts';
 
-/** Time in ms of silence after which the kernel asks whether the client still exists. */
+/** Idle time in ms after which the kernel sends TCP keep-alive probes. */
 const PROBE_AFTER_MS = 30_000;
 
 /** Everything that the ports of a host share. */
 export interface ListenerContext extends Pick<ApiServer, 'accept'> {
   readonly unauthenticated: UnauthenticatedConnections;
   readonly journal: Pick<JournalPort, 'log'>;
-  /** Whether the host may take keys now. */
+  /** Whether the host currently accepts connections, and with them API keys. */
   answers(): boolean;
+  /** The address of the client behind a request. It differs from `peer` if that is a trusted proxy. */
   clientOf(peer: string, request: IncomingMessage): string;
 }
 
-function secure({ cert, key }: Credentials): SecureContextOptions {
+function tlsOptions({ cert, key }: Credentials): SecureContextOptions {
   return { cert, key, minVersion: 'TLSv1.3' };
 }
 
-/** The same text for a TCP connection and for the TLS connection in it. */
-function endsOf({ remoteAddress, remotePort, localAddress }: Socket): string {
+/** Identifies a connection by its endpoints. A TCP socket and the TLS socket on top of it have the same key. */
+function connectionKey({ remoteAddress, remotePort, localAddress }: Socket): string {
   return `${remoteAddress} ${remotePort} ${localAddress}`;
 }
 
@@ -35,6 +36,7 @@ function endsOf({ remoteAddress, remotePort, localAddress }: Socket): string {
 export class TlsListener {
   readonly #context: ListenerContext;
   readonly #server: Server;
+  /** The open connections. `proven` stops counting a connection as unauthenticated. */
   readonly #open = new Map<string, { readonly socket: Socket; readonly peer: string; readonly proven: () => void }>();
   #credentials: Credentials;
 
@@ -42,18 +44,20 @@ export class TlsListener {
     this.#context = context;
     this.#credentials = credentials;
     this.#server = createServer({
-      ...secure(credentials),
+      ...tlsOptions(credentials),
       ALPNProtocols: ['http/1.1', 'http/1.0'],
       noDelay: true,
       keepAlive: true,
       keepAliveInitialDelay: PROBE_AFTER_MS,
     });
-    this.#server.on('connection', (socket: Socket) => this.#arrived(socket));
-    this.#server.on('secureConnection', (socket) => this.#secured(socket));
+    this.#server.on('connection', (socket: Socket) => this.#onConnection(socket));
+    this.#server.on('secureConnection', (socket) => this.#onSecureConnection(socket));
     this.#server.on('tlsClientError', (_error, socket) => socket.destroy());
   }
 
-  /** Returns the port, which the system chooses for 0. Rejects with `N3X_CONFIG`. */
+  /**
+   * Starts listening and returns the bound port, which the system chooses if `port` is 0. Rejects with `N3X_CONFIG`.
+   */
   async listen(host: string, port: number): Promise<number> {
     try {
       await once(this.#server.listen({ host, port, ipv6Only: host.includes(':') }), 'listening');
@@ -68,9 +72,9 @@ export class TlsListener {
     return typeof bound === 'object' && bound !== null ? bound.port : port;
   }
 
-  /** Shows this certificate to new connections. Open ones go on. */
+  /** Presents this certificate to new connections. Open connections continue. */
   show(credentials: Credentials): void {
-    if (credentials !== this.#credentials) this.#server.setSecureContext(secure(credentials));
+    if (credentials !== this.#credentials) this.#server.setSecureContext(tlsOptions(credentials));
     this.#credentials = credentials;
   }
 
@@ -85,13 +89,13 @@ export class TlsListener {
     this.cut();
   }
 
-  #arrived(socket: Socket): void {
+  #onConnection(socket: Socket): void {
     const peer = plainAddress(socket.remoteAddress ?? '');
     if (peer === undefined || !this.#context.answers()) {
       socket.destroy();
       return;
     }
-    const ends = endsOf(socket);
+    const ends = connectionKey(socket);
     const release = this.#context.unauthenticated.add(peer, () => socket.destroy());
     this.#open.set(ends, { socket, peer, proven: release });
     socket.once('close', () => {
@@ -100,8 +104,8 @@ export class TlsListener {
     });
   }
 
-  #secured(socket: TLSSocket): void {
-    const known = this.#open.get(endsOf(socket));
+  #onSecureConnection(socket: TLSSocket): void {
+    const known = this.#open.get(connectionKey(socket));
     if (known === undefined) {
       socket.destroy();
       return;

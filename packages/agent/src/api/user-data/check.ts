@@ -1,4 +1,7 @@
-/** Checks user-data in a separate thread, so that no text can block the loop. Only that thread loads the YAML parser. */
+/**
+ * Checks cloud-init user-data in a worker thread, so that no input can block the event loop. Only that thread loads the
+ * YAML parser.
+ */
 import { once } from 'node:events';
 import { extname, join } from 'node:path';
 import { Worker } from 'node:worker_threads';
@@ -10,13 +13,13 @@ import { invalid } from '../calls/problems.ts';
 import type { Flaw } from './cloud-config.ts';
 
 const PROGRAM = join(import.meta.dirname, `user-data-thread${extname(import.meta.filename)}`);
-/** Time limit for one text, in ms. */
+/** Time limit in ms for checking one user-data document. */
 const LIMIT_MS = 30_000;
-/** Time in ms for which the thread waits for another text. A collection may have a thousand. */
+/** Time in ms for which an idle thread waits for the next document. A collection may have a thousand. */
 const IDLE_MS = 5_000;
 const HEAP_MIB = 256;
 
-/** One thread, which exists only while texts arrive. */
+/** Checks documents one at a time in a worker thread, which starts on demand and ends when idle. */
 export class UserDataCheck {
   readonly #program: string;
   readonly #limitMs: number;
@@ -34,7 +37,7 @@ export class UserDataCheck {
   async check(text: string, signal?: AbortSignal): Promise<Note[]> {
     let flaw: Flaw | undefined;
     try {
-      flaw = await this.#slots.run(() => this.#ask(text), signal);
+      flaw = await this.#slots.run(() => this.#checkInWorker(text), signal);
     } catch (cause) {
       if (signal?.aborted) throw new N3xError('N3X_TIMEOUT', 'the client has disconnected', { cause });
       return [{ code: 'UserDataDoubtful', message: `the user-data was not checked: ${describeError(cause)}` }];
@@ -45,7 +48,7 @@ export class UserDataCheck {
     throw invalid([{ path: '', steps: [], message: `cloud-init would ignore this user-data: ${flaw.text}` }]);
   }
 
-  async #ask(text: string): Promise<Flaw | undefined> {
+  async #checkInWorker(text: string): Promise<Flaw | undefined> {
     clearTimeout(this.#idle);
     const worker = this.#worker ?? this.#start();
     worker.postMessage(text);

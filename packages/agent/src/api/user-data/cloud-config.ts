@@ -1,4 +1,7 @@
-/** Reads a cloud-config as PyYAML would, the parser of cloud-init. That differs from the standard in both directions. */
+/**
+ * Finds flaws in a cloud-config. It imitates PyYAML, the parser of cloud-init, which is stricter than the YAML standard
+ * in some places and more lenient in others.
+ */
 import {
   CST,
   type Document,
@@ -16,12 +19,12 @@ import {
 
 /** Something that is wrong with user-data. */
 export interface Flaw {
-  /** Whether cloud-init certainly skips all of it. */
+  /** Whether cloud-init certainly skips the whole user-data. */
   readonly isCertain: boolean;
   readonly text: string;
 }
 
-type Placed = Flaw & { readonly offset: number };
+type LocatedFlaw = Flaw & { readonly offset: number };
 
 const TAB = 'use spaces in place of the tab';
 /** PyYAML refuses a text with one of these anywhere. */
@@ -41,10 +44,13 @@ const FATAL: ReadonlySet<string> = new Set([
   'UNEXPECTED_TOKEN',
 ]);
 
-/** PyYAML takes `[-]`, lets quotes and brackets go on at any indentation, and needs no space before a comment there. */
+/**
+ * Whether PyYAML might accept the text despite a syntax error. PyYAML accepts `[-]`, lets quotes and brackets continue
+ * at any indentation, and needs no space between them and a comment.
+ */
 function mayBeLenient(text: string): boolean {
   if (/[\s,[]-[,\]}]/.test(text)) return true;
-  // It also ends an anchor at a colon, and takes the header of a block scalar in a line of its own.
+  // PyYAML also ends an anchor at a colon, and accepts the header of a block scalar on a line by itself.
   if (/\s&\w+:|^ *[|>][-+]?$/m.test(text)) return true;
   const tokens = [...new Lexer().lex(text)];
   const last = new Map([...']}"\''].map((mark) => [mark, tokens.findLastIndex((one) => one.includes(mark))]));
@@ -57,11 +63,11 @@ function mayBeLenient(text: string): boolean {
   });
 }
 
-function certain(offset: number, text: string): Placed {
+function certainFlaw(offset: number, text: string): LocatedFlaw {
   return { isCertain: true, offset, text };
 }
 
-function syntaxFlaw(text: string, { errors: [error] }: Document): Placed | undefined {
+function syntaxFlaw(text: string, { errors: [error] }: Document): LocatedFlaw | undefined {
   if (error === undefined) return undefined;
   const own: Readonly<Record<string, string>> = {
     TAB_AS_INDENT: TAB,
@@ -75,8 +81,8 @@ function syntaxFlaw(text: string, { errors: [error] }: Document): Placed | undef
   };
 }
 
-/** PyYAML takes tabs only in quotes, comments and block scalars. */
-function tabFlaw(text: string): Placed | undefined {
+/** Finds the first tab that PyYAML rejects. It accepts tabs only in quotes, comments and block scalars. */
+function tabFlaw(text: string): LocatedFlaw | undefined {
   const marks: readonly string[] = [CST.DOCUMENT, CST.FLOW_END, CST.SCALAR];
   let offset = 0;
   let previous = '';
@@ -84,7 +90,7 @@ function tabFlaw(text: string): Placed | undefined {
   for (const token of new Lexer().lex(text)) {
     const isContent = previous === CST.SCALAR;
     const takesTabs = isContent ? awaitsBlock : /^["'#]/.test(token);
-    if (!takesTabs && token.includes('\t')) return certain(offset + token.indexOf('\t'), TAB);
+    if (!takesTabs && token.includes('\t')) return certainFlaw(offset + token.indexOf('\t'), TAB);
     awaitsBlock = !isContent && (awaitsBlock || /^[|>]/.test(token));
     if (!marks.includes(token)) offset += token.length;
     previous = token;
@@ -92,10 +98,10 @@ function tabFlaw(text: string): Placed | undefined {
   return undefined;
 }
 
-function keyFlaw({ items }: YAMLMap): Placed | undefined {
+function keyFlaw({ items }: YAMLMap): LocatedFlaw | undefined {
   const seen = new Set<unknown>();
   for (const { key } of items) {
-    if (isCollection(key)) return certain(key.range?.[0] ?? 0, 'put text that begins with { or [ in quotes');
+    if (isCollection(key)) return certainFlaw(key.range?.[0] ?? 0, 'put text that begins with { or [ in quotes');
     if (!isScalar(key)) continue;
     if (key.type === 'PLAIN' && key.source === '')
       return { isCertain: false, offset: key.range?.[0] ?? 0, text: 'this colon has no key' };
@@ -110,46 +116,48 @@ function keyFlaw({ items }: YAMLMap): Placed | undefined {
   return undefined;
 }
 
-/** Adds the node's anchor to `anchors`. */
-function nodeFlaw(node: Node, anchors: Set<string>, isKey: boolean, isInBrackets: boolean): Placed | undefined {
+/** Returns the flaw of a single YAML node, if it has one. Also adds the node's anchor to `anchors`. */
+function nodeFlaw(node: Node, anchors: Set<string>, isKey: boolean, isInBrackets: boolean): LocatedFlaw | undefined {
   const offset = node.range?.[0] ?? 0;
   // PyYAML ends the name of an alias at a colon.
   if (isAlias(node))
     return anchors.has(isKey ? node.source.replace(/:$/, '') : node.source)
       ? undefined
-      : certain(offset, 'put text that begins with * in quotes');
+      : certainFlaw(offset, 'put text that begins with * in quotes');
   if (node.anchor !== undefined) {
-    if (anchors.has(node.anchor)) return certain(offset, 'this anchor appears twice: rename one');
+    if (anchors.has(node.anchor)) return certainFlaw(offset, 'this anchor appears twice: rename one');
     anchors.add(node.anchor);
   }
-  if (/^!./.test(node.tag ?? '')) return certain(offset, 'put text that begins with ! in quotes');
+  if (/^!./.test(node.tag ?? '')) return certainFlaw(offset, 'put text that begins with ! in quotes');
   if (isMap(node)) return keyFlaw(node);
   const plain = isScalar(node) && node.type === 'PLAIN' && node.tag === undefined ? (node.source ?? '') : '';
-  if (plain === '=' && !isKey) return certain(offset, 'put a single = in quotes');
+  if (plain === '=' && !isKey) return certainFlaw(offset, 'put a single = in quotes');
   if (isInBrackets && plain.startsWith(':'))
-    return certain(offset, 'within brackets, put text that begins with : in quotes');
+    return certainFlaw(offset, 'within brackets, put text that begins with : in quotes');
   return isInBrackets && plain.indexOf('?') > 0
-    ? certain(offset, 'within brackets, put text with ? in quotes')
+    ? certainFlaw(offset, 'within brackets, put text with ? in quotes')
     : undefined;
 }
 
-/** YAML reads `- echo a: b` as a map, and cloud-init then runs none of the list's commands. */
-function commandFlaw(document: Document): Placed | undefined {
+/**
+ * Finds a command that YAML reads as a map, such as `- echo a: b`. cloud-init then runs none of the list's commands.
+ */
+function commandFlaw(document: Document): LocatedFlaw | undefined {
   const lists = ['runcmd', 'bootcmd'].map((key) => document.get(key)).filter(isSeq);
   const map = lists.flatMap(({ items }) => items).find(isMap);
   return map && { isCertain: false, offset: map.range?.[0] ?? 0, text: 'put a command with a colon in quotes' };
 }
 
-function contentFlaw(document: Document, root: 'map' | 'list'): Placed | undefined {
+function contentFlaw(document: Document, root: 'map' | 'list'): LocatedFlaw | undefined {
   const { contents } = document;
   if (contents === null || (isScalar(contents) && contents.value === null)) return undefined;
   if (!(root === 'map' ? isMap(contents) : isSeq(contents)))
-    return certain(
+    return certainFlaw(
       contents.range?.[0] ?? 0,
       root === 'map' ? 'it must have settings like "KEY: VALUE"' : 'it must be a list',
     );
   const anchors = new Set<string>();
-  const flaws: Placed[] = [];
+  const flaws: LocatedFlaw[] = [];
   visit(document, {
     Node(key, node, parents) {
       const flaw = nodeFlaw(node, anchors, key === 'key', parents.findLast(isCollection)?.flow === true);
@@ -159,7 +167,10 @@ function contentFlaw(document: Document, root: 'map' | 'list'): Placed | undefin
   return flaws.find(({ isCertain }) => isCertain) ?? flaws[0] ?? commandFlaw(document);
 }
 
-/** The first flaw of YAML whose top must be a `root`, with its line. */
+/**
+ * Returns the first flaw of a YAML document, with its line number. `root` says whether the top level must be a map or a
+ * list.
+ */
 export function cloudConfigFlaw(written: string, root: 'map' | 'list'): Flaw | undefined {
   // YAML 1.1 has more line breaks.
   const text = written.replace(/\r\n?|[\u0085\u2028\u2029]/g, '\n');
@@ -167,7 +178,7 @@ export function cloudConfigFlaw(written: string, root: 'map' | 'list'): Flaw | u
   const document = parseDocument(text, { version: '1.1', uniqueKeys: false, prettyErrors: false });
   const flaw =
     unprintable >= 0
-      ? certain(unprintable, 'remove the control character')
+      ? certainFlaw(unprintable, 'remove the control character')
       : (syntaxFlaw(text, document) ?? tabFlaw(text) ?? contentFlaw(document, root));
   if (flaw === undefined) return undefined;
   const line = text.trimEnd().slice(0, flaw.offset).split('\n').length;

@@ -1,12 +1,12 @@
 /**
- * Finds user-data that cloud-init would skip. A guest has no second first boot. The rules follow cloud-init 22.4:
- * `user_data.py`, `templater.py` and `handlers/`.
+ * Finds user-data that cloud-init would skip. That must happen before the guest starts, because its first boot cannot
+ * be repeated. The rules follow cloud-init 22.4: `user_data.py`, `templater.py` and `handlers/`.
  */
 import { cloudConfigFlaw, type Flaw } from './cloud-config.ts';
 
-/** cloud-init looks for the header MIME-Version in so many bytes. */
+/** cloud-init looks for the header MIME-Version only in this many leading bytes. */
 const MIME_BYTES = 4096;
-const FOLDED = 'keep its line breaks, in a YAML file with | in place of >';
+const LINE_BREAK_HINT = 'keep its line breaks, in a YAML file with | in place of >';
 
 function partFlaw(part: string): Flaw | undefined {
   const end = part.indexOf('\n\n');
@@ -17,13 +17,16 @@ function partFlaw(part: string): Flaw | undefined {
   return cloudConfigFlaw(encoding === 'base64' ? Buffer.from(body, 'base64').toString() : body, 'map');
 }
 
-/** None is certain: the other parts still work, and cloudbase-init needs fewer headers. */
+/**
+ * Returns the first flaw of MIME user-data. No such flaw is certain, because the other parts still work, and
+ * cloudbase-init needs fewer headers.
+ */
 function mimeFlaw(text: string): Flaw | undefined {
   if (/^\s/.test(text) || !/mime-version:/i.test(text.slice(0, MIME_BYTES)))
     return { isCertain: false, text: 'its headers must begin in the first line, and include MIME-Version' };
   const boundary = /boundary="?([^";\n]+)/i.exec(text)?.[1];
   const parts = boundary === undefined ? [text] : text.split(`\n--${boundary}`).slice(1);
-  if (parts.length === 0) return { isCertain: false, text: `no line has its boundary: ${FOLDED}` };
+  if (parts.length === 0) return { isCertain: false, text: `no line has its boundary: ${LINE_BREAK_HINT}` };
   for (const [at, part] of parts.entries()) {
     const flaw = partFlaw(part);
     if (flaw !== undefined) return { isCertain: false, text: `part ${at + 1}, ${flaw.text}` };
@@ -49,7 +52,7 @@ export function userDataFlaw(userData: string): Flaw | undefined {
       trimmed.toLowerCase(),
     ) ?? [];
   if (format === '') return undefined;
-  // JavaScript counts the mark as white space, and Python does not.
+  // Check the untrimmed text, because JavaScript counts a byte order mark as white space, and Python does not.
   if (/^\s*\ufeff/.test(text))
     return { isCertain: true, text: 'it begins with a byte order mark: save it as UTF-8 without one' };
   if (format.endsWith(':')) return mimeFlaw(text);
@@ -60,17 +63,19 @@ export function userDataFlaw(userData: string): Flaw | undefined {
     return { isCertain: !isTemplate, text: `remove the spaces and empty lines before ${format}` };
   const rest = head.slice(format.length).trim();
   if (isTemplate && rest !== '')
-    return { isCertain: true, text: `its first line has more text after "jinja": ${FOLDED}` };
+    return { isCertain: true, text: `its first line has more text after "jinja": ${LINE_BREAK_HINT}` };
   if (isTemplate && /^.*\n\s*[^\s#{]/.test(trimmed))
     return { isCertain: false, text: 'the second line of a template must be #cloud-config, or #! for a script' };
   const isOneLine = !/[\r\n]/.test(trimmed);
   if (format !== '#cloud-config') {
     const isFolded = format !== '#include' && !trimmed.includes('\n') && /\s|\\n/.test(trimmed);
-    return isFolded ? { isCertain: false, text: `the whole script is in its first line: ${FOLDED}` } : undefined;
+    return isFolded
+      ? { isCertain: false, text: `the whole script is in its first line: ${LINE_BREAK_HINT}` }
+      : undefined;
   }
   const flaw = cloudConfigFlaw(text, 'map');
   // An editor's settings may follow the header, in a second comment.
   if (!rest.includes(':') || (rest.startsWith('#') && !isOneLine)) return flaw;
   const isCertain = isOneLine || flaw?.isCertain === true;
-  return { isCertain, text: `its first line is a comment, but has settings: ${FOLDED}` };
+  return { isCertain, text: `its first line is a comment, but has settings: ${LINE_BREAK_HINT}` };
 }

@@ -1,4 +1,7 @@
-/** The thread of `check.ts`. It answers each text with its flaw. `scripts/build.ts` bundles it as a separate program. */
+/**
+ * The worker thread of `check.ts`. It answers each user-data document with its first flaw, if any. `scripts/build.ts`
+ * bundles it as a separate program.
+ */
 import { parentPort } from 'node:worker_threads';
 import { userDataFlaw } from './formats.ts';
 

@@ -1,4 +1,7 @@
-/** Moves hardware between the drivers of the host and a VM (the kernel's driver-api/vfio). Each step may be repeated. */
+/**
+ * Rebinds PCI and USB devices between the host's kernel drivers and a VM (the kernel's driver-api/vfio). Each step may
+ * be repeated.
+ */
 
 import { join } from 'node:path';
 import { usbDevice } from '@n3x/core/runner/device-config';
@@ -7,7 +10,7 @@ import { IN_UNIT, toolEnvironment } from '../../base/exec.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists, namesIn, unlessGone } from '../../base/files.ts';
 import { withDeadline } from '../../base/waiting.ts';
-import { type Hardware, interfacesOf, linked } from '../host/hardware.ts';
+import { type Hardware, interfacesOf, linkTargetName } from '../host/hardware.ts';
 import { onPath } from '../host/qemu.ts';
 import { controlSocket } from '../qmp/process-arguments.ts';
 import { Qmp } from '../qmp/qmp.ts';
@@ -18,10 +21,13 @@ import type { DeviceHost } from './host-needs.ts';
 export const VFIO = 'vfio-pci';
 const STEP_MS = 30_000;
 
-/** The devices for which a step has not returned. A process that waits in a driver cannot be killed, so no second one follows. */
+/**
+ * The devices with a step that has not returned. A process that waits in a kernel driver cannot be killed, so no second
+ * one is started.
+ */
 const busy = new Set<string>();
 
-/** Returns the failure of a step that has ended, and rejects if it hangs. */
+/** Runs one step as a child process. Returns its failure, if any, and rejects if it hangs. */
 async function attempt(
   { exec, name }: DeviceHost,
   device: string,
@@ -38,12 +44,15 @@ async function attempt(
   return result.code === 0 ? undefined : failure(`${result.spawnError ?? result.stderr.trim()}; see dmesg there`);
 }
 
-/** A driver may never return, so the write must not take a thread of n3xd. */
+/**
+ * Writes to a sysfs file through a child process. The kernel driver may never return, and must not block a thread of
+ * n3xd.
+ */
 function write(host: DeviceHost, device: string, file: string, text: string): Promise<DriverFailure | undefined> {
   return attempt(host, device, `write "${text}" to ${file}`, ['/bin/sh', '-c', 'echo "$1" >"$2"', 'sh', text, file]);
 }
 
-function must(failure: DriverFailure | undefined): void {
+function throwIfFailed(failure: DriverFailure | undefined): void {
   if (failure !== undefined) throw failure;
 }
 
@@ -51,9 +60,11 @@ function must(failure: DriverFailure | undefined): void {
 export async function bindVfio(host: DeviceHost, { address, path }: Hardware, hasUnits: boolean): Promise<void> {
   if (!(await exists(join(host.root, 'sys/bus/pci/drivers', VFIO)))) {
     const argv = [(await onPath('modprobe')) ?? 'modprobe', '-a', VFIO, 'vfio_iommu_type1'] as const;
-    must(await attempt(host, path, `load the module ${VFIO}`, hasUnits ? [...IN_UNIT, '--wait', ...argv] : argv));
+    throwIfFailed(
+      await attempt(host, path, `load the module ${VFIO}`, hasUnits ? [...IN_UNIT, '--wait', ...argv] : argv),
+    );
   }
-  must(await bindPci(host, address, VFIO, VFIO));
+  throwIfFailed(await bindPci(host, address, VFIO, VFIO));
 }
 
 /**
@@ -68,23 +79,25 @@ export async function bindPci(
 ): Promise<DriverFailure | undefined> {
   const path = join(host.root, 'sys/bus/pci/devices', address);
   if (!(await exists(path))) return undefined;
-  must(await write(host, path, join(path, 'driver_override'), override));
-  const now = await linked(path, 'driver');
+  throwIfFailed(await write(host, path, join(path, 'driver_override'), override));
+  const now = await linkTargetName(path, 'driver');
   if (now === driver) return undefined;
-  if (now !== null) must(await write(host, path, join(path, 'driver/unbind'), address));
+  if (now !== null) throwIfFailed(await write(host, path, join(path, 'driver/unbind'), address));
   if (driver === null) return undefined;
   return await write(host, path, join(host.root, `sys/bus/pci/drivers/${driver}/bind`), address);
 }
 
-/** Lets the host's drivers take a USB device again. A QEMU that was killed has not done that. */
+/** Lets the host's drivers take a USB device again, because a killed QEMU does not hand it back. */
 export async function probeUsb(host: DeviceHost, { path }: Hardware): Promise<void> {
   for (const name of await interfacesOf(path)) {
-    if ((await linked(path, name, 'driver')) === null)
-      must(await write(host, path, join(host.root, 'sys/bus/usb/drivers_probe'), name));
+    if ((await linkTargetName(path, name, 'driver')) === null)
+      throwIfFailed(await write(host, path, join(host.root, 'sys/bus/usb/drivers_probe'), name));
   }
 }
 
-/** Whether a process has this node open. The node of an unplugged device counts as deleted. */
+/**
+ * Whether a process has this device node open. The node of an unplugged device shows as deleted, so it does not match.
+ */
 export async function hasOpen(pid: number, node: string): Promise<boolean> {
   for (const fd of await namesIn(`/proc/${pid}/fd`)) {
     if ((await unlessGone(readlink(`/proc/${pid}/fd/${fd}`))) === node) return true;
@@ -92,7 +105,10 @@ export async function hasOpen(pid: number, node: string): Promise<boolean> {
   return false;
 }
 
-/** Replaces the USB device at a position of a QEMU. False if that is still starting, and so opens the node itself. */
+/**
+ * Replaces the USB device at position `at` of a running QEMU. Returns false if QEMU is still starting, and so opens the
+ * node itself, or if it has the node open already.
+ */
 export async function plugUsb(pid: number, at: number, node: string): Promise<boolean> {
   const socket = await controlSocket(pid);
   if (socket === undefined || !(await exists(socket.path))) return false;

@@ -1,6 +1,7 @@
 /**
- * Lends devices to the VMs of a host, and takes them back. A loan is written down before anything changes, in a directory
- * that only root can write. So the next n3xd ends what this one has begun.
+ * Lends devices to the VMs of a host, and takes them back. A loan is the record of the devices that one VM has. It is
+ * written before anything changes, in a directory that only root can write, so that the next n3xd can finish what this
+ * one has begun.
  */
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
@@ -17,7 +18,7 @@ import { namesIn, readJsonFile, unlessMissing } from '../../base/files.ts';
 import { KeyedQueue } from '../../base/keyed-queue.ts';
 import { readBootId } from '../../base/process-identity.ts';
 import { withDeadline } from '../../base/waiting.ts';
-import { attribute, type Hardware, linked, readPci, readUsb } from '../host/hardware.ts';
+import { type Hardware, linkTargetName, readAttribute, readPci, readUsb } from '../host/hardware.ts';
 import { findForeignProcesses } from '../microvm/foreign-process.ts';
 import { readRunner } from '../microvm/runner.ts';
 import { bindPci, bindVfio, hasOpen, plugUsb, probeUsb, VFIO } from './binding.ts';
@@ -33,7 +34,7 @@ const RETRY_MS = 10_000;
 const loanSchema = z.object({
   bootId: z.string(),
   mappings: z.array(mappingSchema),
-  /** The PCI functions as they were before. */
+  /** The PCI functions, with their drivers from before the loan. */
   functions: z.array(z.object({ address: z.string(), driver: z.string().nullable(), override: z.string() })),
 });
 type Loan = z.infer<typeof loanSchema>;
@@ -43,7 +44,7 @@ export interface LenderOptions extends DeviceHost, ShareHost {
   /** Has a file for each loan. */
   readonly directory: string;
   readonly journal: Pick<JournalPort, 'log'>;
-  /** Called when {@link DeviceLender.lacks} has another answer. */
+  /** Called when the result of {@link DeviceLender.lacks} has changed. */
   readonly onChange: () => void;
   /** Ends the polls. */
   readonly signal: AbortSignal;
@@ -66,7 +67,7 @@ function inUse(what: string, vm: string): DriverFailure {
 /** The loans of one host. */
 export class DeviceLender {
   readonly #host: LenderOptions;
-  /** By VM. The empty key is for the comparison of loans. */
+  /** Serialises work by VM. The empty key serialises the check for conflicting loans. */
   readonly #queue = new KeyedQueue();
   readonly #failures = new Map<string, { readonly error: string; readonly atMs: number }>();
   readonly #lacks = new Map<string, string>();
@@ -76,10 +77,10 @@ export class DeviceLender {
 
   constructor(options: LenderOptions) {
     this.#host = options;
-    this.#lookSoon();
+    this.#schedulePoll();
   }
 
-  /** What a running VM has lost, in one line, as of the last poll. */
+  /** Describes in one line which device a running VM has lost, as of the last poll. */
   lacks(vm: string): string | undefined {
     return this.#lacks.get(vm);
   }
@@ -91,7 +92,10 @@ export class DeviceLender {
     this.#host.onChange();
   }
 
-  /** The group stays, because udev may have set it for a service of the host. */
+  /**
+   * Gives a device node to `uid`, by default the VMs' user. The group stays, because udev may have set it for a service
+   * of the host.
+   */
   async #own(node: string, uid = this.#host.layout.owner?.uid ?? 0): Promise<void> {
     if (this.#host.layout.owner !== undefined) await lchown(node, uid, -1);
   }
@@ -104,7 +108,7 @@ export class DeviceLender {
     return (await namesIn(this.#host.directory)).flatMap((file) => /^(.+)\.json$/.exec(file)?.[1] ?? []);
   }
 
-  /** A reboot has ended all loans. */
+  /** Reads a VM's loan. A loan from an earlier boot is ignored, because a reboot ends all loans. */
   async #loan(vm: string): Promise<Loan | undefined> {
     const loan = await readJsonFile(this.#file(vm), loanSchema);
     return loan?.bootId === (await readBootId()) ? loan : undefined;
@@ -121,7 +125,7 @@ export class DeviceLender {
         await this.#tend(vm.name);
         throw error;
       } finally {
-        this.#lookSoon();
+        this.#schedulePoll();
       }
     });
   }
@@ -146,14 +150,18 @@ export class DeviceLender {
       checked.push({ mapping, hardware });
     }
     const all = checked.flatMap(({ hardware }) => hardware);
-    if (all.some(({ type }) => type === 'pci')) await this.#refuseUnlocked(memoryMib);
+    if (all.some(({ type }) => type === 'pci')) await this.#checkMemlockLimit(memoryMib);
     await this.#queue.run('', async () => {
       await this.#refuseHeld(name, inventory, all);
       // Another loan may have ended since the inventory was read.
       const wanted = (await readPci(this.#host.root)).filter((one) => devices.some((its) => matches(its, one)));
       const functions: Loan['functions'] = [];
       for (const { address, driver, path } of wanted) {
-        functions.push({ address, driver, override: (await attribute(path, 'driver_override')).replace('(null)', '') });
+        functions.push({
+          address,
+          driver,
+          override: (await readAttribute(path, 'driver_override')).replace('(null)', ''),
+        });
       }
       const loan: Loan = { bootId: await readBootId(), mappings: devices.map(({ name: _, ...one }) => one), functions };
       await mkdir(this.#host.directory, { recursive: true, mode: 0o700 });
@@ -162,7 +170,10 @@ export class DeviceLender {
     return checked;
   }
 
-  /** The log does not know VMs from before a recovery, or the devices in users' own flakes. */
+  /**
+   * Refuses hardware that another VM on this host holds. The cluster's log cannot rule that out, because it does not
+   * know VMs from before a recovery, or the devices in users' own flakes.
+   */
   async #refuseHeld(name: string, inventory: Inventory, wanted: readonly Hardware[]): Promise<void> {
     const { layout } = this.#host;
     if (wanted.length === 0) return;
@@ -178,8 +189,11 @@ export class DeviceLender {
     }
   }
 
-  /** VFIO locks all memory of a guest. The units of microvm.nix allow that, and root needs no permission. */
-  async #refuseUnlocked(memoryMib: number): Promise<void> {
+  /**
+   * Refuses the start if the limit on locked memory is too low, because VFIO locks all memory of a guest. The units of
+   * microvm.nix allow that, and root needs no permission.
+   */
+  async #checkMemlockLimit(memoryMib: number): Promise<void> {
     const { hasUnits, layout, name } = this.#host;
     if (hasUnits || layout.owner === undefined) return;
     const limit = /^Max locked memory +(\d+)/m.exec(await readFile('/proc/self/limits', 'utf8'))?.[1];
@@ -205,7 +219,8 @@ export class DeviceLender {
         pci.push(mapping);
       }
     }
-    // udev must not set the owner of a new node after n3xd. A host without udev has nothing to wait for.
+    // Wait for udev, so that it does not change the owner of a new node after n3xd has set it. A host without udev has
+    // nothing to wait for.
     if (pci.length > 0) await host.exec(['udevadm', 'settle', '--timeout=5'], { timeoutMs: RETRY_MS });
     for (const { node } of checked.flatMap(({ hardware }) => hardware)) await this.#own(node);
     await host.layout.writeFile(name, DEVICES_FILE, deviceConfig({ pci, usb, shares, hasPorts }));
@@ -219,7 +234,8 @@ export class DeviceLender {
     if (loan !== undefined) {
       const { mappings, functions } = loan;
       for (const at of mappings.filter(({ type }) => type === 'folder').keys()) await stopShare(host.layout, vm, at);
-      // The host's driver may fault on that GPU after a guest has used it. So it stays with VFIO until a reboot.
+      // Intel graphics stay with VFIO until a reboot, because the host's driver may fault on that GPU after a guest has
+      // used it.
       const staying = mappings.flatMap((one) => (one.type === 'pci' ? one.functions : [])).find(isIntelGraphics);
       for (const { address, driver, override } of functions) {
         if (address === staying?.address) continue;
@@ -237,7 +253,10 @@ export class DeviceLender {
     await rm(this.#file(vm), { force: true });
   }
 
-  /** Takes the devices of a VM back if its process has ended. Never rejects: a failure is logged and tried again. */
+  /**
+   * Takes the devices of a VM back if its process has ended. Otherwise it replugs USB devices, and notes lost ones.
+   * Never rejects: a failure is logged and tried again.
+   */
   tend(vm: string): Promise<void> {
     return this.#queue.run(vm, () => this.#tend(vm));
   }
@@ -263,7 +282,7 @@ export class DeviceLender {
     }
   }
 
-  /** What only a new QEMU can get again. */
+  /** Describes a share or PCI device that the VM has lost, and that only a restart brings back. */
   async #lost(vm: string, { mappings, functions }: Loan): Promise<string | undefined> {
     const { layout, root, name } = this.#host;
     const restart = `run \`n3xctl vm restart ${vm}\``;
@@ -275,13 +294,16 @@ export class DeviceLender {
       if (!(await runs())) return `virtiofsd for its ${mappingText(mapping)} has ended: ${restart}`;
     }
     for (const { address } of functions) {
-      if ((await linked(root, 'sys/bus/pci/devices', address, 'driver')) !== VFIO)
+      if ((await linkTargetName(root, 'sys/bus/pci/devices', address, 'driver')) !== VFIO)
         return `it has lost its PCI device ${address}: see dmesg on ${name}, and ${restart}`;
     }
     return undefined;
   }
 
-  /** A USB device that was plugged in again has a new node. Returns why the VM still lacks one. */
+  /**
+   * Passes replugged USB devices to QEMU, because they have a new device node. Returns why the VM still lacks a USB
+   * device, if it does.
+   */
   async #replug(vm: string, pid: number, { mappings }: Loan): Promise<string | undefined> {
     const host = this.#host;
     const wanted = mappings.filter(({ type }) => type === 'usb');
@@ -307,12 +329,12 @@ export class DeviceLender {
     return lack;
   }
 
-  #lookSoon(): void {
+  #schedulePoll(): void {
     this.#timer ??= setTimeout(() => {
       this.#timer = undefined;
       this.#inspect().catch((error) => {
         this.#host.journal.log('warn', 'devices.failed', { error: describeError(error) });
-        this.#lookSoon();
+        this.#schedulePoll();
       });
     }, POLL_MS).unref();
   }
@@ -322,7 +344,7 @@ export class DeviceLender {
     for (const vm of await this.#borrowers()) {
       const isDue = performance.now() >= (this.#failures.get(vm)?.atMs ?? -RETRY_MS) + RETRY_MS;
       if (isDue && !this.#queue.keys().has(vm)) void this.tend(vm);
-      this.#lookSoon();
+      this.#schedulePoll();
     }
   }
 }

@@ -1,10 +1,13 @@
-/** Finds out whether a host needs a piece of hardware itself, for a disk or for a link. In doubt it does. */
+/**
+ * Finds out whether a host needs a piece of hardware itself, for a disk or for a network link. In doubt, the hardware
+ * counts as needed.
+ */
 import { join } from 'node:path';
 import { isWithin } from '@n3x/core/model/device/device-uses';
 import { constants, open } from '../../base/disk.ts';
 import { type Exec, toolEnvironment } from '../../base/exec.ts';
 import { hasCode, namesIn } from '../../base/files.ts';
-import { entriesOf, type Hardware, linked } from '../host/hardware.ts';
+import { entriesOf, type Hardware, linkTargetName } from '../host/hardware.ts';
 
 export interface DeviceHost {
   readonly name: string;
@@ -16,7 +19,10 @@ export interface DeviceHost {
   readonly exec: Exec;
 }
 
-/** File systems, swap, LVM, RAID and ZFS claim their disks, and then an exclusive open fails (open(2), `O_EXCL`). */
+/**
+ * Whether the host uses a disk. File systems, swap, LVM, RAID and ZFS claim their disks, and then an exclusive open
+ * fails (open(2), `O_EXCL`).
+ */
 async function usesDisk({ root }: DeviceHost, name: string): Promise<boolean> {
   try {
     await (await open(join(root, 'dev', name), constants.O_RDONLY | constants.O_EXCL | constants.O_NONBLOCK)).close();
@@ -36,11 +42,13 @@ async function usesLink({ links, exec }: DeviceHost, name: string, path: string)
   return code !== 0 || stdout.trim() !== '';
 }
 
-/** Why the host cannot do without it, as text after its address. */
+/**
+ * Returns why the host needs this hardware, as a phrase to follow its address. Undefined if the host does not need it.
+ */
 export async function whyNeeded(host: DeviceHost, hardware: Hardware): Promise<string | undefined> {
   if (hardware.type === 'pci' && hardware.class.startsWith('06')) return 'is part of the chipset';
-  // Its driver would remove them from the host and from other VMs.
-  if ((await linked(hardware.path, 'virtfn0')) !== null) return 'serves virtual functions (SR-IOV)';
+  // If its driver were unbound, the virtual functions would disappear from the host and from other VMs.
+  if ((await linkTargetName(hardware.path, 'virtfn0')) !== null) return 'serves virtual functions (SR-IOV)';
   const attached = async (directory: string) =>
     (await entriesOf(join(host.root, directory))).filter(([, path]) => isWithin(path, hardware.path));
   for (const [name] of await attached('sys/block')) {

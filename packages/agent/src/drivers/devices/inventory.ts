@@ -1,4 +1,7 @@
-/** Compares mappings with what a host has now. It changes nothing. Refusals are a `DriverFailure`. */
+/**
+ * Checks mappings against the hardware and folders that a host has now. A mapping says which PCI hardware, USB device
+ * or folder a device of the cluster means on one host. This changes nothing. Refusals are a `DriverFailure`.
+ */
 import type { HostDevices, MapRequest } from '@n3x/core/api/device-routes';
 import { describeError } from '@n3x/core/base/errors';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -43,24 +46,25 @@ export function matches(mapping: Mapping, { type, address, id, serial }: Hardwar
 export class Inventory {
   readonly #host: DeviceHost;
   readonly #all: readonly Hardware[];
-  readonly #see: string;
+  readonly #listHint: string;
 
   private constructor(host: DeviceHost, all: readonly Hardware[]) {
     this.#host = host;
     this.#all = all;
-    this.#see = `see \`n3xctl host devices ${host.name}\``;
+    this.#listHint = `see \`n3xctl host devices ${host.name}\``;
   }
 
   static async read(host: DeviceHost): Promise<Inventory> {
     return new Inventory(host, [...(await readPci(host.root)), ...(await readUsb(host.root))]);
   }
 
-  /** These, and all others in their IOMMU groups. */
+  /** Returns the given hardware, followed by all other hardware in its IOMMU groups. */
   #withGroups(some: readonly Hardware[]): Hardware[] {
     const isBeside = (one: Hardware) => one.group !== null && some.some(({ group }) => group === one.group);
     return [...some, ...this.#all.filter((one) => !some.includes(one) && isBeside(one))];
   }
 
+  /** Returns why no VM may have this hardware, or null if one may. */
   async #refusal(hardware: Hardware): Promise<string | null> {
     for (const one of this.#withGroups([hardware])) {
       const why = await whyNeeded(this.#host, one);
@@ -69,7 +73,7 @@ export class Inventory {
     return hardware.type === 'pci' && hardware.group === null ? 'has no IOMMU group' : null;
   }
 
-  /** The real path of a folder. */
+  /** Resolves a folder to its real path, and checks that it lies within a share root. */
   async #folder(path: string): Promise<string> {
     const { name, shareRoots } = this.#host;
     const resolve = (one: string) => realFolder(one, shareRoots);
@@ -88,7 +92,10 @@ export class Inventory {
     return await withDeadline(inspect(), FOLDER_MS, `checking the folder ${path} of ${name}`, () => undefined);
   }
 
-  /** The guest can read its ROM, so no other file of the host may pass for one. */
+  /**
+   * Checks that a file is a readable option ROM. The guest can read its ROM, so no other file of the host may pass for
+   * one.
+   */
   async #checkRom(path: string): Promise<void> {
     const { name } = this.#host;
     const found = await unlessMissing(stat(path), 'ENOTDIR');
@@ -102,7 +109,7 @@ export class Inventory {
 
   #refuseChanged(mapping: NamedMapping & { readonly type: 'pci' }, found: readonly Hardware[]): void {
     const { name } = this.#host;
-    const again = `${this.#see}, and map it again with \`n3xctl device create ${mapping.name} --replace\``;
+    const again = `${this.#listHint}, and map it again with \`n3xctl device create ${mapping.name} --replace\``;
     for (const { address, id } of mapping.functions) {
       const now = found.find((one) => one.address === address);
       if (now?.id !== id) refuse(`${name} has ${now?.id ?? 'nothing'} at ${address} instead of ${id}: ${again}`);
@@ -111,7 +118,10 @@ export class Inventory {
     if (added !== undefined) refuse(`its IOMMU group on ${name} also has ${added.address}: ${again}`);
   }
 
-  /** The hardware of a mapping, if a VM may have it now. A folder has none. `others` must not overlap it. */
+  /**
+   * Checks that a VM may have a mapping now, and returns its hardware. A folder has none. The mappings in `others` must
+   * not overlap it.
+   */
   async check(mapping: NamedMapping, others: readonly NamedMapping[] = []): Promise<Hardware[]> {
     const { name } = this.#host;
     if (mapping.type === 'folder') {
@@ -124,7 +134,7 @@ export class Inventory {
     if (mapping.type === 'pci' && mapping.rom !== undefined) await this.#checkRom(mapping.rom);
     const found = this.#all.filter((one) => matches(mapping, one));
     if (mapping.type === 'pci') this.#refuseChanged(mapping, found);
-    else if (found.length === 0) refuse(`${name} has no ${mappingText(mapping)}: plug it in, or ${this.#see}`);
+    else if (found.length === 0) refuse(`${name} has no ${mappingText(mapping)}: plug it in, or ${this.#listHint}`);
     else if (found.length > 1) refuse(`${name} has ${mappingText(mapping)} more than once: map it by its port`);
     // A refusal begins with the function that the user has named.
     const isNamed = ({ address }: Hardware) =>
@@ -134,7 +144,7 @@ export class Inventory {
       const needsIommu = one.type === 'pci' && one.group === null;
       const wayOut = needsIommu
         ? 'PCI devices need VT-d or AMD-Vi in the firmware, and on Intel intel_iommu=on'
-        : `choose another device, ${this.#see}`;
+        : `choose another device, ${this.#listHint}`;
       if (why !== null) refuse(`${one.address} of ${name} ${why}: ${wayOut}`);
       const other = others.find((its) => this.touches(its, one));
       if (other !== undefined)
@@ -148,14 +158,14 @@ export class Inventory {
     return this.#all.some((one) => matches(mapping, one) && (isWithin(one.path, path) || isWithin(path, one.path)));
   }
 
-  /** The mapping for a request. It still needs {@link check}. */
+  /** Builds the mapping for a request. The result still needs {@link check}. */
   async resolve({ pci, rom, usb, serial, folder }: MapRequest): Promise<Mapping> {
     const host = this.#host.name;
     if (folder !== undefined) return { type: 'folder', host, path: await this.#folder(folder) };
     if (pci !== undefined) {
       const whole = /^\w{4}:/.test(pci) ? pci : `0000:${pci}`;
       const functions = this.#withGroups(this.#all.filter(({ address }) => address.startsWith(whole)));
-      if (functions.length === 0) refuse(`${host} has no PCI device ${whole}: ${this.#see}`);
+      if (functions.length === 0) refuse(`${host} has no PCI device ${whole}: ${this.#listHint}`);
       if (functions.length > FUNCTIONS_MAX)
         refuse(`the IOMMU group of ${whole} has more than ${FUNCTIONS_MAX} functions: try another slot of ${host}`);
       return {
@@ -170,7 +180,9 @@ export class Inventory {
     );
     const [first, second] = found;
     if (first === undefined)
-      refuse(`${host} has no USB device ${usb}${serial ? ` with serial ${serial}` : ''}: plug it in, or ${this.#see}`);
+      refuse(
+        `${host} has no USB device ${usb}${serial ? ` with serial ${serial}` : ''}: plug it in, or ${this.#listHint}`,
+      );
     if (second !== undefined) {
       refuse(
         `${host} has ${usb} at the ports ${found.map(({ address }) => address).join(' and ')}: name the port with --usb, or a unique --serial`,
@@ -191,7 +203,7 @@ export class Inventory {
     return (await Promise.all(problems)).flat();
   }
 
-  /** All that users see. */
+  /** Builds the list of the host's hardware that users see. */
   async view(mappings: readonly NamedMapping[]): Promise<HostDevices> {
     const items: HostDevices['items'] = [];
     for (const one of this.#all) {

@@ -1,4 +1,7 @@
-/** The virtiofsd of each shared folder of a VM. It runs as root, confines itself to the folder, and ends with QEMU. */
+/**
+ * Starts and stops one virtiofsd for each shared folder of a VM. It runs as root, confines itself to the folder, and
+ * ends with QEMU.
+ */
 
 import { createHash } from 'node:crypto';
 import { open } from '../../base/disk.ts';
@@ -19,11 +22,13 @@ export interface ShareHost {
   readonly name: string;
   readonly layout: Layout;
   readonly exec: Exec;
-  /** Whether VMs have units. Then the sandbox of n3xd allows neither namespaces nor modules. */
+  /**
+   * Whether VMs run as systemd units. In that case the sandbox of n3xd allows neither namespaces nor loading modules.
+   */
   readonly hasUnits: boolean;
 }
 
-/** The program. Rejects with a `DriverFailure` if the host lacks it. */
+/** Returns the path of virtiofsd. Rejects with a `DriverFailure` if the host lacks it. */
 export async function findVirtiofsd(host: string): Promise<string> {
   const found =
     (await onPath('virtiofsd')) ?? (await onPath('../libexec/virtiofsd')) ?? (await onPath('../lib/qemu/virtiofsd'));
@@ -31,7 +36,10 @@ export async function findVirtiofsd(host: string): Promise<string> {
   return found;
 }
 
-/** Marks the daemon of a share. QEMU's own virtiofsd also needs a socket whose name is unique on the machine. */
+/**
+ * Returns the id that marks the daemon of a share, and names its socket. The virtiofsd that comes with QEMU needs a
+ * socket name that is unique on the machine.
+ */
 function markOf(layout: Layout, vm: string, at: number): string {
   return `share-${createHash('sha256').update(layout.directory(vm)).digest('hex').slice(0, 12)}-${at}`;
 }
@@ -64,7 +72,7 @@ export async function startShare(
   const fail = (why: string) =>
     new DriverFailure('StartFailed', `virtiofsd for ${folder} does not start: ${why}`, true);
   if (hasUnits) {
-    // At a shutdown of the host, the guest goes first and the disk last.
+    // When the host shuts down, this order stops the guest first, and unmounts the disk last.
     const properties = [
       `Before=microvm@${vm}.service`,
       `RequiresMountsFor="${folder}"`,
@@ -95,13 +103,13 @@ export async function startShare(
   return socket;
 }
 
-/** Searches the daemon of a share once. Returns a cheap check of whether it still runs. */
+/** Searches for the daemon of a share once. Returns a cheap check of whether it still runs. */
 export async function watchShare(layout: Layout, vm: string, at: number): Promise<() => Promise<boolean>> {
   const found = await findMarkedProcess(markOf(layout, vm, at), HELPER_ID_VARIABLE);
   return async () => found !== undefined && (await readProcess(found.pid))?.startTicks === found.startTicks;
 }
 
-/** Ends the daemon of a share. It is only left if QEMU has never connected. */
+/** Ends the daemon of a share. It is still running only if QEMU has never connected. */
 export function stopShare(layout: Layout, vm: string, at: number): Promise<void> {
   return stopVirtiofs(markOf(layout, vm, at));
 }

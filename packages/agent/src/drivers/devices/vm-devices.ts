@@ -57,7 +57,7 @@ export class VmDevices {
     await lender.lend({ name, devices, memoryMib: spec.memoryMib, hasPorts }, start);
   }
 
-  /** Adds what a running VM has lost. */
+  /** Returns the observed VM with `lacks` set if it has lost a device. */
   explained(vm: ObservedVm): ObservedVm {
     const lacks = this.#loaded?.lacks(vm.name);
     return lacks === undefined ? vm : { ...vm, lacks };

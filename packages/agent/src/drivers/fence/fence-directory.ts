@@ -1,8 +1,10 @@
 /**
- * The shared directory of one n3xd, the processes of its fencing watchdog, and its fenced VMs. It is below `/run`,
- * where no full or hanging disk interferes. `watchdog.sh` describes its content. It may be removed while n3xd runs, as
- * systemd does with a `RuntimeDirectory=`. So n3xd remembers the lists and writes them again, and the fencing watchdog
- * has a second place for each list.
+ * Manages the directory that one n3xd shares with the processes of its fencing watchdog and with its fenced VMs. It is
+ * below `/run`, where no full or hanging disk interferes. `watchdog.sh` describes its content, which includes lists of
+ * what to freeze, kill or spare. The gate (`gate.sh`) lets a fenced VM start only before the deadline.
+ *
+ * The directory may be removed while n3xd runs, as systemd does with a `RuntimeDirectory=`. So n3xd remembers the lists
+ * and writes them again, and the fencing watchdog has a second place for each list.
  */
 
 import { createHash } from 'node:crypto';
@@ -31,7 +33,10 @@ import { hundredths } from './watchdog.ts';
 /** Directory of units that disappear at the next boot; systemd.unit(5). */
 export const RUNTIME_UNITS = '/run/systemd/system';
 
-/** Processes that the fencing watchdog has killed: since it last fired, and the time before. */
+/**
+ * The files that list the processes which the fencing watchdog has killed: the current one, and the one from the firing
+ * before.
+ */
 const ENDED = ['ended', 'ended.1'] as const;
 
 /** Environment variable that marks the processes of a fenced VM. It survives `fork` and `exec`. */
@@ -61,11 +66,11 @@ export interface ListedProcess {
 /** The run of a VM. `id` is in the environment of its processes, or empty. */
 export interface FreezableRun extends ListedProcess {
   readonly id: string;
-  /** Time in ms that it runs on after the deadline. */
+  /** Time in ms for which it may keep running after the deadline. */
   readonly graceMs: number;
 }
 
-/** A VM that still executed after its time. */
+/** A VM that still executed after it should have been frozen. */
 export interface LateFreeze {
   readonly vm: string;
   readonly lateMs: number;
@@ -167,7 +172,7 @@ export class FenceDirectory {
   }
 
   /**
-   * Whether the fencing watchdog has fired since {@link firings} was read, or is about to. Then a fenced start in
+   * Whether the fencing watchdog has fired since {@link firings} was read, or is about to. If so, a fenced start in
    * between has failed.
    */
   async wentOffSince(firings: number): Promise<boolean> {
@@ -184,8 +189,8 @@ export class FenceDirectory {
   }
 
   /**
-   * The fencing watchdog has fired and finished. Its list stays until the next time. n3xd has read it by then. Returns
-   * whether it killed anything.
+   * Counts a finished firing, and renames the list of killed processes. That list is kept until the next one replaces
+   * it, by which time n3xd has read it. Returns whether the watchdog killed anything.
    */
   async putEndedAside(): Promise<boolean> {
     const [last, before] = ENDED;
@@ -215,7 +220,7 @@ export class FenceDirectory {
     for (const [entry, text] of this.#listed) if (!there.has(entry)) await this.#replace(entry, text);
   }
 
-  /** Creates a separate directory next to this one. */
+  /** Creates a separate directory next to this one, for a test of the watchdog. */
   async trial(): Promise<FenceDirectory> {
     const path = `${this.path}-trial`;
     await rm(path, { recursive: true, force: true });
@@ -246,7 +251,7 @@ export class FenceDirectory {
     return [this.path, String(deadline), `${FENCE_VARIABLE}=${this.id}`, state, units, FREEZER, SYSTEM_CALLS];
   }
 
-  /** The command for a process of a fenced VM. It fails when the deadline has passed. */
+  /** Wraps the command of a fenced VM's process in the gate, so that it fails when the deadline has passed. */
   gated(argv: readonly [string, ...string[]]): [string, ...string[]] {
     return [...GATE, this.path, ...argv];
   }
@@ -308,7 +313,7 @@ export class FenceDirectory {
     await this.#unlist('units', unit);
   }
 
-  /** Registers the running process of `name`, which was started without the mark. */
+  /** Registers the running process of `name`, which was started without {@link FENCE_VARIABLE} in its environment. */
   async listProcess(name: string, process: ListedProcess): Promise<void> {
     await this.#list('processes', name, `${process.pid} ${process.startTicks}`);
     await this.#note(name, 'kill', [process]);
@@ -339,7 +344,10 @@ export class FenceDirectory {
     await this.#unlist('spared', String(pid));
   }
 
-  /** Makes the watchdog freeze this run of a fenced VM. Without a run, it kills the VM's processes again. */
+  /**
+   * Makes the watchdog freeze this run of a fenced VM. If `run` is undefined, the watchdog goes back to killing the
+   * VM's processes.
+   */
   async keepFreezing(name: string, run: FreezableRun | undefined): Promise<void> {
     const before = this.#listed.get(join('freezes', name));
     const text =
@@ -360,14 +368,14 @@ export class FenceDirectory {
     }
   }
 
-  /** Notes that n3xd has frozen a VM, `lateMs` after its time. */
+  /** Records that n3xd has frozen a VM, `lateMs` after that was due. */
   async noteFreeze(name: string, pid: number, lateMs: number): Promise<void> {
     await this.write(join(FROZEN, name), String(pid));
     await this.write('froze', '');
     await appendFile(join(this.path, 'late'), `${name} ${hundredths(lateMs)}\n`);
   }
 
-  /** The VM that has run longest after its time, of those noted since the last call. */
+  /** Consumes the late freezes recorded since the last call, and returns the one with the longest delay. */
   async takeLatest(): Promise<LateFreeze | undefined> {
     const taken = rename(join(this.path, 'late'), join(this.path, 'late.1'));
     if ((await unlessMissing(taken.then(() => true))) === undefined) return undefined;
@@ -376,7 +384,10 @@ export class FenceDirectory {
     return all.sort((a, b) => b.lateMs - a.lateMs)[0];
   }
 
-  /** Makes the watchdog kill everything, when it next fires. Returns whether it must fire again for that. */
+  /**
+   * Makes the watchdog kill all VMs instead of freezing them, when it next fires. Returns whether it must fire again
+   * for that.
+   */
   async endFreezing(): Promise<boolean> {
     const names = [...this.freezable()].map(([name]) => name);
     if (names.length > 0) await this.remove('fired');
@@ -398,12 +409,13 @@ export class FenceDirectory {
   }
 
   /**
-   * Continues the group of a VM's process, and the other processes of its run. False when `untilMs` on the boot clock or
-   * the deadline of the watchdog came first. The script searches for those processes: on a busy host, n3xd would need longer
-   * than a lease. Rejects if it hangs or cannot search.
+   * Thaws the process group of a VM, and the other processes of its run. Returns false when `untilMs` on the boot clock
+   * or the deadline of the watchdog came first. A script searches for those processes, because on a busy host n3xd
+   * would need longer than a lease. Rejects if the script hangs or cannot search.
    */
   async thaw(name: string, { id, pid }: Pick<FreezableRun, 'id' | 'pid'>, untilMs: number): Promise<boolean> {
-    // The notes go in the same process. Removed later, they might be those of the next freeze.
+    // The script also removes the notes of this freeze. If n3xd removed them later, they might be those of the next
+    // freeze.
     const notes = [join(this.path, FROZEN, name), join(this.#places.state, name, FROZEN_LINK)];
     // Their disk may hang, so this does not wait for their removal.
     const continued = Promise.withResolvers<true>();
@@ -436,8 +448,8 @@ export class FenceDirectory {
   }
 
   /**
-   * The second place for instructions about processes: next to the VM, with the boot id, so that a reboot invalidates
-   * them.
+   * Writes instructions about processes to their second place, next to the VM. They include the boot id, so that a
+   * reboot invalidates them.
    */
   async #note(name: string, what: 'kill' | 'spare', processes: readonly ListedProcess[]): Promise<void> {
     const boot = await bootId();

@@ -1,6 +1,6 @@
 /**
- * The fencing watchdogs of ended memberships. Their clusters rely on the VMs under their lease ending with it, so
- * nothing changes these deadlines any more. After one has fired, it is removed.
+ * Retires the fencing watchdogs of ended memberships. A former cluster relies on this host's VMs stopping when their
+ * lease ends, so these deadlines never change any more. Each watchdog is removed after it has fired.
  */
 import { describeError } from '@n3x/core/base/errors';
 import { NO_DEADLINE_MS } from '@n3x/core/ports/fence';
@@ -16,16 +16,19 @@ const PATIENCE_MS = 15_000;
 /** Pause in ms after a failed replacement. */
 const AGAIN_MS = 2_000;
 
-/** Makes sure that they fire. */
+/** Makes sure that the former watchdogs fire. */
 export class FormerWatchdogs {
   readonly #make: (directory: FenceDirectory) => FencingWatchdog;
   readonly #journal: Pick<JournalPort, 'log'>;
   readonly #abort = new AbortController();
-  /** Those that are not removed yet, by their ids. */
+  /** The watchdogs that are not removed yet, by their ids. */
   readonly #ending = new Map<string, Promise<void>>();
   /** Settles when the last search for them is over. */
   #searching: Promise<unknown> = Promise.resolve();
-  /** It gets their records. An earlier one may be removed by then. */
+  /**
+   * The directory of the newest membership, which inherits the records of the former watchdogs. An earlier directory
+   * may be removed by then.
+   */
   #current: FenceDirectory | undefined;
 
   constructor(make: (directory: FenceDirectory) => FencingWatchdog, journal: Pick<JournalPort, 'log'>) {
@@ -36,7 +39,7 @@ export class FormerWatchdogs {
   /** Ends all except `current`, each at its deadline. Rejects with the system's error when it cannot list them. */
   async endOthers(current: FenceDirectory): Promise<void> {
     this.#current = current;
-    // One search at a time, or one could open a directory that the other has begun to end.
+    // Run one search at a time. Otherwise one search could reopen a directory that another has begun to remove.
     const search = this.#searching.then(() => this.#search(current));
     this.#searching = Promise.allSettled([search]);
     await search;
@@ -47,7 +50,7 @@ export class FormerWatchdogs {
       // A new membership may have begun meanwhile.
       if (directory.id === this.#current?.id) continue;
       const ended = this.#end(directory)
-        .catch((error: unknown) => this.#tellTrouble(directory, error))
+        .catch((error: unknown) => this.#logFailure(directory, error))
         .finally(() => this.#ending.delete(directory.id));
       this.#ending.set(directory.id, ended);
     }
@@ -82,7 +85,7 @@ export class FormerWatchdogs {
         mustFire = false;
         await this.#wait(directory, deadline);
       } catch (error) {
-        this.#tellTrouble(directory, error);
+        this.#logFailure(directory, error);
         await pause(AGAIN_MS, signal);
       }
     }
@@ -96,7 +99,7 @@ export class FormerWatchdogs {
     while (!signal.aborted && !(await hasFired(directory, deadline)) && bootMs() < end) await pause(POLL_MS, signal);
   }
 
-  #tellTrouble({ id }: FenceDirectory, error: unknown): void {
+  #logFailure({ id }: FenceDirectory, error: unknown): void {
     this.#journal.log('warn', 'fence.formerNotEnded', { id, error: describeError(error) });
   }
 }

@@ -1,4 +1,7 @@
-/** The fencing watchdog of a host for the loop. It executes orders one at a time and answers each. */
+/**
+ * The loop's port to the fencing watchdog of this host. It executes the loop's orders to arm the watchdog one at a
+ * time, and answers each.
+ */
 import { describeError } from '@n3x/core/base/errors';
 import { type FenceOutcome, type FencePort, NO_DEADLINE_MS } from '@n3x/core/ports/fence';
 import { bootMs } from '../../base/boot-clock.ts';
@@ -11,7 +14,7 @@ import type { FencingWatchdog } from './watchdog.ts';
 const WAITING_LIMIT = 16;
 const MESSAGE_LENGTH = 256;
 /** Time in ms after an unchanged deadline until a check whether the watchdog fired, since killing takes a moment. */
-const LOOK_AFTER_MS = 1_000;
+const FIRED_CHECK_MS = 1_000;
 
 /** Options of a host's fencing watchdog. */
 export interface HostFenceOptions {
@@ -23,7 +26,7 @@ export interface HostFenceOptions {
   readonly onArmed: (deadlineMs: number, outcome: FenceOutcome) => void;
   /** The fencing watchdog fired, because `deadlineMs` on the boot clock had passed. `hasHit`: it froze or killed a VM. */
   readonly onFired: (deadlineMs: number, hasHit: boolean) => void;
-  /** A VM has executed after its time. */
+  /** Called when a VM has still executed after it should have been frozen. */
   readonly onLate: (late: LateFreeze) => void;
   /** Called when it is unknown whether the watchdog fired. */
   readonly onTrouble: (error: unknown) => void;
@@ -39,7 +42,7 @@ export class HostFence implements FencePort {
   #isEnforcing = false;
   /** The last deadline for which a watchdog has fired, or was started again. */
   #servedMs: number | undefined;
-  #inspect: NodeJS.Timeout | undefined;
+  #firedCheck: NodeJS.Timeout | undefined;
 
   constructor(options: HostFenceOptions) {
     this.#options = options;
@@ -61,7 +64,7 @@ export class HostFence implements FencePort {
   enforce(): void {
     if (this.#isEnforcing || this.#closed) return;
     this.#isEnforcing = true;
-    // Not in turn with the orders, because those wait for the watchdog.
+    // This does not queue behind the orders, because those wait for the watchdog.
     void this.#enforce()
       .catch((error) => this.#options.onTrouble(error))
       .finally(() => (this.#isEnforcing = false));
@@ -72,11 +75,11 @@ export class HostFence implements FencePort {
     const deadlineMs = await directory.deadlineMs();
     if (deadlineMs === undefined || bootMs() < deadlineMs) return;
     await freezeOverdue(directory, deadlineMs);
-    await this.#tellLate();
+    await this.#reportLate();
     if (this.#waiting === 0 && (await this.#kernel.isAbandoned())) await this.#replaceResetter();
     if (this.#waiting > 0 || this.#servedMs === deadlineMs || (await mechanism.isCounting())) return;
     this.#servedMs = deadlineMs;
-    // Only a watchdog kills what cannot be frozen.
+    // Restart a dead watchdog, because only a watchdog kills what cannot be frozen.
     this.#last = this.#last
       .then(async () => {
         const isDead = !(await directory.has('fired')) && (await directory.deadlineMs()) === deadlineMs;
@@ -85,7 +88,7 @@ export class HostFence implements FencePort {
       .catch((error) => this.#options.onTrouble(error));
   }
 
-  /** In turn with the orders. */
+  /** Replaces the lost process that keeps the kernel's watchdog set. This queues behind the orders. */
   async #replaceResetter(): Promise<void> {
     this.#last = this.#last
       .then(async () => {
@@ -100,18 +103,18 @@ export class HostFence implements FencePort {
     await (this.#options.usesKernel === true ? this.#kernel.arm(deadlineMs) : this.#kernel.disarm());
   }
 
-  async #tellLate(): Promise<void> {
+  async #reportLate(): Promise<void> {
     const late = await this.#options.directory.takeLatest();
     if (late !== undefined) this.#options.onLate(late);
   }
 
   /**
-   * Ends it with the daemon. With `fencedRun`, a fenced VM may still be running. Then the last deadline stays in force,
-   * and the next daemon must renew it in time. Otherwise nothing is left behind.
+   * Closes the fence when the daemon stops. With `fencedRun`, a fenced VM may still be running. Then the last deadline
+   * stays in force, and the next daemon must renew it in time. Otherwise nothing is left behind.
    */
   async close(fencedRun: boolean): Promise<void> {
     this.#closed = true;
-    clearTimeout(this.#inspect);
+    clearTimeout(this.#firedCheck);
     await this.#last;
     if (fencedRun) return;
     await this.#kernel.disarm();
@@ -122,9 +125,9 @@ export class HostFence implements FencePort {
   /**
    * Reports that the watchdog fired, once for each time. This also covers a daemon that hung or has armed nothing since.
    */
-  async #tellFired(): Promise<void> {
+  async #reportFired(): Promise<void> {
     const { directory } = this.#options;
-    await this.#tellLate();
+    await this.#reportLate();
     const fired = await directory.read('fired');
     if (fired === undefined) return;
     this.#servedMs = Number(fired) * 10;
@@ -134,17 +137,17 @@ export class HostFence implements FencePort {
     this.#options.onFired(Number(fired) * 10, hasKilled || hasFrozen);
   }
 
-  #lookAfter(deadlineMs: number): void {
-    clearTimeout(this.#inspect);
+  #scheduleFiredCheck(deadlineMs: number): void {
+    clearTimeout(this.#firedCheck);
     if (this.#closed || deadlineMs === NO_DEADLINE_MS) return;
-    this.#inspect = setTimeout(
+    this.#firedCheck = setTimeout(
       () => {
-        // In turn with the orders. If this read fails, the next one catches up.
-        this.#last = this.#last.then(() => this.#tellFired()).catch((error) => this.#options.onTrouble(error));
+        // Queue behind the orders. If this read fails, the next one catches up.
+        this.#last = this.#last.then(() => this.#reportFired()).catch((error) => this.#options.onTrouble(error));
       },
-      Math.max(0, deadlineMs - bootMs()) + LOOK_AFTER_MS,
+      Math.max(0, deadlineMs - bootMs()) + FIRED_CHECK_MS,
     );
-    this.#inspect.unref();
+    this.#firedCheck.unref();
   }
 
   async #arm(deadlineMs: number): Promise<FenceOutcome> {
@@ -153,8 +156,8 @@ export class HostFence implements FencePort {
       await directory.restore();
       await mechanism.arm(deadlineMs);
       await this.#armKernel(deadlineMs);
-      await this.#tellFired();
-      this.#lookAfter(deadlineMs);
+      await this.#reportFired();
+      this.#scheduleFiredCheck(deadlineMs);
       return { ok: true };
     } catch (error) {
       const message = `cannot arm the fencing watchdog: ${describeError(error)}`;

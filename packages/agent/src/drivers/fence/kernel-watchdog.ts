@@ -1,4 +1,7 @@
-/** The second line behind the fencing watchdog: `resetter.pl` with the kernel's software watchdog, softdog. */
+/**
+ * Backs up the fencing watchdog with the kernel's software watchdog, softdog. The resetter (`resetter.pl`) is a process
+ * that keeps softdog's timer set, so that the kernel resets the host if a guest still executes after its deadline.
+ */
 import { constants } from 'node:fs';
 import { basename } from 'node:path';
 import { RESET_SECONDS } from '@n3x/core/model/host/kernel-watchdog';
@@ -27,7 +30,7 @@ const NEVER = new AbortController().signal;
 /** Starts the resetter like the freezer in `watchdog.sh`. */
 const START = 'PATH=$PATH:/run/current-system/sw/bin:/usr/bin:/bin MALLOC_TOP_PAD_=1048576 LC_ALL=C exec perl -e "$@"';
 
-/** The device of softdog. Rejects with a line for people if it cannot be used. */
+/** Returns the device of softdog. Rejects with a message for users if it cannot be used. */
 async function findSoftdog(): Promise<string> {
   for (const name of (await unlessMissing(readdir(DEVICES))) ?? []) {
     const read = async (attribute: string) => (await readIfThere(`${DEVICES}/${name}/${attribute}`))?.trim();
@@ -66,7 +69,10 @@ export class KernelWatchdog {
     this.#kind = kind;
   }
 
-  /** Call this once the directory has this deadline. Rejects if the kernel's timer could not be set. */
+  /**
+   * Makes sure that a resetter runs with this deadline. Call it once the directory has that deadline. Rejects if the
+   * kernel's timer could not be set.
+   */
   async arm(deadlineMs: number): Promise<void> {
     if (deadlineMs === NO_DEADLINE_MS) return await this.disarm();
     // A resetter reads only later deadlines, and may end at its last one.

@@ -1,4 +1,7 @@
-/** n3xd's own freeze, for a fencing watchdog that is dead or late. It starts no process, and leaves the killing to the watchdog. */
+/**
+ * Lets n3xd freeze overdue VMs itself, when the fencing watchdog is dead or late. It starts no process, and leaves the
+ * killing to the watchdog.
+ */
 import { bootMs } from '../../base/boot-clock.ts';
 import { readdir, readFile } from '../../base/disk.ts';
 import { signalGroup } from '../../base/exec.ts';
@@ -19,12 +22,15 @@ async function executes(pid: number): Promise<boolean> {
     if (pending || /^State:\s*[Tt]/m.test(status)) return false;
     hasMemory ||= /^VmSize:/m.test(status);
   }
-  // One that exits has given up its memory, and takes no more signals.
+  // A process that is exiting has released its memory, and takes no more signals.
   return hasMemory;
 }
 
-/** Whether it is still that process, and leads a session without a terminal. The kernel may continue any other. */
-async function isSafe({ pid, startTicks }: FreezableRun): Promise<boolean> {
+/**
+ * Whether the pid still belongs to this run, and leads a session without a terminal. The kernel may resume any other
+ * stopped process.
+ */
+async function isSafeToFreeze({ pid, startTicks }: FreezableRun): Promise<boolean> {
   const stat = (await unlessGone(readFile(`/proc/${pid}/stat`, 'utf8'))) ?? '';
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   return fields[19] === startTicks && fields[3] === String(pid) && fields[4] === '0';
@@ -34,7 +40,7 @@ async function isSafe({ pid, startTicks }: FreezableRun): Promise<boolean> {
 export async function freezeOverdue(directory: FenceDirectory, deadlineMs: number): Promise<void> {
   for (const [name, run] of directory.freezable()) {
     const dueMs = deadlineMs + run.graceMs;
-    if (bootMs() < dueMs + HEAD_START_MS || !(await isSafe(run)) || !(await executes(run.pid))) continue;
+    if (bootMs() < dueMs + HEAD_START_MS || !(await isSafeToFreeze(run)) || !(await executes(run.pid))) continue;
     // A lease may have come meanwhile.
     if ((await directory.deadlineMs()) !== deadlineMs) return;
     signalGroup(run.pid, 'SIGSTOP');

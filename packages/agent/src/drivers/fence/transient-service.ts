@@ -1,4 +1,4 @@
-/** The services that must outlive n3xd, a shortage of memory, and the beginning of a shutdown. */
+/** Starts transient systemd services that must outlive n3xd, a shortage of memory, and the beginning of a shutdown. */
 import { childEnvironment, type Exec, type RunResult } from '../../base/exec.ts';
 
 /** Time limit in ms for a call of systemd's tools. */
@@ -12,7 +12,7 @@ export interface TransientService {
   readonly script: string;
 }
 
-/** Starts the service. Rejects with what systemd has said. */
+/** Starts the service. Rejects with systemd's error message. */
 export async function startService(exec: Exec, { unit, description, argv, script }: TransientService): Promise<void> {
   const properties = [
     // Otherwise a host that shuts down would stop it first, while its VMs still run.
@@ -24,7 +24,8 @@ export async function startService(exec: Exec, { unit, description, argv, script
     'MemorySwapMax=0',
     'MemoryMin=16M',
     'CPUWeight=200',
-    // As data, since systemd 252 changes `$` and `;` of a transient unit's arguments when it reads its units again.
+    // Pass the script as input, since systemd 252 changes `$` and `;` in a transient unit's arguments when it reloads
+    // its units.
     'StandardInput=data',
     `StandardInputData=${Buffer.from(script).toString('base64')}`,
   ];

@@ -10,7 +10,10 @@ import type { FenceDirectory } from './fence-directory.ts';
 import { checkSoftdog } from './kernel-watchdog.ts';
 import type { FencingWatchdog } from './watchdog.ts';
 
-/** Long enough to be verified, and short enough for a leftover one if the daemon was killed. */
+/**
+ * The test's first deadline, in ms. It is long enough to verify the arming, and short enough that a leftover watchdog
+ * soon ends if the daemon is killed.
+ */
 const FAR_MS = 60_000;
 const NEAR_MS = 300;
 /** Time in ms that the test has to fire after its deadline. */
@@ -40,7 +43,7 @@ export async function tryFence(
       const victim = await startVictim(trial);
       try {
         await mechanism.arm(bootMs() + NEAR_MS);
-        await goesOff(trial, victim);
+        await waitUntilFired(trial, victim);
       } finally {
         signalGroup(victim, 'SIGKILL');
       }
@@ -65,7 +68,7 @@ async function startVictim(trial: FenceDirectory): Promise<number | undefined> {
   return child.pid;
 }
 
-async function goesOff(trial: FenceDirectory, victim: number | undefined): Promise<void> {
+async function waitUntilFired(trial: FenceDirectory, victim: number | undefined): Promise<void> {
   const end = performance.now() + NEAR_MS + PATIENCE_MS;
   const never = new AbortController().signal;
   for (;;) {

@@ -1,6 +1,8 @@
 /**
- * The fencing watchdog without systemd: one small process in its own session. A new deadline only replaces a file that
- * it reads. A new process is needed at the first time, after it has fired, and when it has died.
+ * The fencing watchdog without systemd: `watchdog.sh` as one small process in its own session. It "counts" down to a
+ * deadline, and then "fires": it freezes or kills the fenced VMs. A later deadline only replaces a file that the
+ * process reads. A new process is needed the first time, for an earlier deadline, and after the last one has fired or
+ * died.
  */
 import { constants as fsConstants } from 'node:fs';
 import { join } from 'node:path';
@@ -12,7 +14,7 @@ import { pause } from '../../base/waiting.ts';
 import type { FenceDirectory, ListedProcess } from './fence-directory.ts';
 import { type FencingWatchdog, hundredths } from './watchdog.ts';
 
-/** Time limit in ms until a new watchdog counts. */
+/** Time limit in ms for a new watchdog to report that it is counting down. */
 const ANSWER_MS = 5_000;
 /** Time limit in ms for a firing watchdog to kill everything. */
 const FIRING_MS = 10_000;
@@ -33,14 +35,15 @@ export class WatchdogProcess implements FencingWatchdog {
     const deadline = hundredths(deadlineMs);
     if (await this.isCounting()) {
       await this.#directory.write('deadline', String(deadline));
-      // A watchdog accepts only later deadlines. If it decided before it could read this one, it has left a sign.
-      if (deadline >= this.#deadline && (await this.#heeded())) {
+      // A watchdog accepts only later deadlines. If it decided to fire before it read this deadline, it has created a
+      // `firing.` file.
+      if (deadline >= this.#deadline && (await this.#hasAcceptedDeadline())) {
         this.#deadline = deadline;
         return;
       }
     }
     await this.#waitForFiring();
-    // While no watchdog is named, every running one continues.
+    // While the file `watchdog` is absent, every running watchdog keeps counting.
     await this.#directory.remove('watchdog');
     await this.#directory.bringForward(deadline);
     const started = await this.#start(deadline);
@@ -50,9 +53,9 @@ export class WatchdogProcess implements FencingWatchdog {
     const former = this.#process;
     this.#process = started;
     this.#deadline = deadline;
-    // A watchdog of an earlier daemon may have decided before it could read this.
+    // A watchdog of an earlier daemon may have decided to fire before it read the new files.
     await this.#waitForFiring();
-    // If the directory were removed now, it could not read this.
+    // Kill the former watchdog: if the directory were removed now, it would never learn that it has been replaced.
     if (former !== null && (await isAwake(former))) signalGroup(former.pid, 'SIGKILL');
     if (bootMs() < deadlineMs && !(await isAwake(started))) throw new Error('the watchdog process ended too early');
   }
@@ -71,20 +74,24 @@ export class WatchdogProcess implements FencingWatchdog {
     return 'watchdog process';
   }
 
-  /** Whether the watchdog continues until the deadline that was just written. */
-  async #heeded(): Promise<boolean> {
+  /** Whether the watchdog has accepted the deadline that was just written, and has not fired on the old one. */
+  async #hasAcceptedDeadline(): Promise<boolean> {
     const { pid } = this.#process ?? { pid: 0 };
     const end = performance.now() + FIRING_MS;
     while (await this.#directory.has(`firing.${pid}`)) {
       if (this.#process === null || !(await isAwake(this.#process)) || performance.now() >= end) return false;
       await pause(POLL_MS, NEVER);
     }
-    // It reports that it fired before it removes its sign and ends. So being alive is not enough.
+    // The watchdog writes `fired` before it removes its `firing.` file and exits. So a live process may still have
+    // fired.
     if (await this.#directory.has('fired')) return false;
     return this.#process !== null && (await isAwake(this.#process));
   }
 
-  /** Waits until a passed deadline has been carried out. Otherwise it would hit VMs that start later. */
+  /**
+   * Waits until every watchdog whose deadline has passed has finished firing. Otherwise it would hit VMs that start
+   * later.
+   */
   async #waitForFiring(): Promise<void> {
     const end = performance.now() + FIRING_MS;
     for (const name of await this.#directory.firing()) {
@@ -98,6 +105,7 @@ export class WatchdogProcess implements FencingWatchdog {
     }
   }
 
+  /** Starts a watchdog process, and waits until it prints `counting`. */
   async #start(deadline: number): Promise<ListedProcess> {
     const answer = join(this.#directory.path, 'answer');
     await this.#directory.remove('answer');
@@ -111,14 +119,14 @@ export class WatchdogProcess implements FencingWatchdog {
     const pid = child.pid ?? 0;
     const end = performance.now() + ANSWER_MS;
     for (;;) {
-      const said = (await this.#directory.read('answer')) ?? '';
+      const printed = (await this.#directory.read('answer')) ?? '';
       const stat = await readProcess(pid);
       // With a deadline in the past, it may have finished already.
-      if (said === 'counting') return { pid, startTicks: stat?.startTicks ?? '' };
+      if (printed === 'counting') return { pid, startTicks: stat?.startTicks ?? '' };
       if (stat === undefined || performance.now() >= end) {
         signalGroup(pid, 'SIGKILL');
         throw new Error(
-          `the watchdog process did not start counting${said === '' ? '' : `: ${said.split('\n').at(-1)}`}`,
+          `the watchdog process did not start counting${printed === '' ? '' : `: ${printed.split('\n').at(-1)}`}`,
         );
       }
       await pause(POLL_MS, NEVER);

@@ -1,7 +1,7 @@
 /**
- * The fencing watchdog under systemd: `watchdog.sh` as a transient service. The script measures the time itself.
- * systemd restarts its own timers at each `systemctl daemon-reload`, and every change of a host's configuration causes
- * one.
+ * The fencing watchdog under systemd: `watchdog.sh` as a transient service. It "counts" down to a deadline, and then
+ * "fires": it freezes or kills the fenced VMs. The script measures the time itself, because systemd restarts its timers
+ * at each `systemctl daemon-reload`, which every change of a host's configuration causes.
  */
 
 import { bootMs } from '../../base/boot-clock.ts';
@@ -17,14 +17,14 @@ import { isAwake } from './watchdog-process.ts';
 const FIRING_MS = 60_000;
 const POLL_MS = 20;
 
-/** The service that counts. */
+/** The service that is currently counting down. */
 interface Counting {
   readonly number: number;
   readonly process: ListedProcess;
   readonly deadline: number;
 }
 
-/** The services of a fence directory, one at a time. */
+/** Runs the watchdog services of a fence directory, one at a time. */
 export class WatchdogUnit implements FencingWatchdog {
   readonly kind = 'systemd';
   readonly #directory: FenceDirectory;
@@ -44,14 +44,14 @@ export class WatchdogUnit implements FencingWatchdog {
   async arm(deadlineMs: number): Promise<void> {
     await this.#waitForFiring();
     const deadline = hundredths(deadlineMs);
-    if (await this.#putOff(deadline)) return;
+    if (await this.#extendDeadline(deadline)) return;
     await this.#directory.bringForward(deadline);
     const started = await this.#start(deadline);
     await this.#directory.write('deadline', String(deadline));
-    // Services with a lower number end without killing anything. This one may already be counting.
+    // Services with a lower number now exit without killing anything. The new service may already be counting.
     await this.#directory.write('watchdog', String(this.#number));
     this.#counting = started;
-    // An earlier service may have decided before it could read the new deadline. It finishes first.
+    // An earlier service may have decided to fire before it read the new deadline. Let it finish first.
     await this.#waitForFiring();
   }
 
@@ -70,11 +70,11 @@ export class WatchdogUnit implements FencingWatchdog {
   }
 
   /** Gives the counting service a later deadline. False when a new service is needed. */
-  async #putOff(deadline: number): Promise<boolean> {
+  async #extendDeadline(deadline: number): Promise<boolean> {
     const counting = this.#counting;
     if (counting === null || deadline < counting.deadline || !(await isAwake(counting.process))) return false;
     await this.#directory.write('deadline', String(deadline));
-    // It leaves a sign before it reads the deadline for the last time.
+    // The script creates its `firing.` file before it reads the deadline for the last time.
     await this.#waitForFiring();
     if ((await this.#directory.has('fired')) || !(await isAwake(counting.process))) return false;
     if ((await this.#directory.read('watchdog')) !== String(counting.number)) return false;
@@ -82,6 +82,7 @@ export class WatchdogUnit implements FencingWatchdog {
     return true;
   }
 
+  /** Starts a new service. Returns null if the deadline has passed and the service has already ended. */
   async #start(deadline: number): Promise<Counting | null> {
     this.#number = Math.max(this.#number + 1, Math.floor(bootMs()));
     const unit = this.#name(this.#number);
@@ -97,7 +98,10 @@ export class WatchdogUnit implements FencingWatchdog {
     throw new Error(`${unit}.service ended too early`);
   }
 
-  /** Waits until a passed deadline has been carried out. Otherwise it would hit VMs that start later. */
+  /**
+   * Waits until every service whose deadline has passed has finished firing. Otherwise it would hit VMs that start
+   * later.
+   */
   async #waitForFiring(): Promise<void> {
     const end = performance.now() + FIRING_MS;
     for (const name of await this.#directory.firing()) {

@@ -8,7 +8,7 @@ export interface FencingWatchdog {
    * verified. If it rejects, the previous deadline is still in force.
    */
   arm(deadlineMs: number): Promise<void>;
-  /** Whether the watchdog that this n3xd has started is still there, and not stopped. */
+  /** Whether the watchdog process that this n3xd has started still exists, and is not stopped. */
   isCounting(): Promise<boolean>;
   /** Removes the deadline. Only allowed when no fenced VM runs. */
   disarm(): Promise<void>;

@@ -9,10 +9,10 @@ import { COMMANDS, type CommandName, type Given, guestText, type Result } from '
 
 /** Default time in ms for one answer. */
 export const ANSWER_MS = 15_000;
-/** What a guest may send on one connection. */
+/** The maximum that a guest may send on one connection. */
 const BYTES_MAX = 1_048_576;
 const LINES_MAX = 1000;
-/** This byte makes the agent drop the half request of an earlier client. */
+/** This byte makes the agent discard an incomplete request of an earlier client. */
 const RESET = Buffer.from([0xff]);
 
 type Code = Exclude<NonNullable<GuestReport['problem']>['code'], 'NotAsked'>;
@@ -36,7 +36,10 @@ export class AgentFailure extends Error {
   }
 }
 
-/** Undefined if the agent refuses: it is too old for the command, has it blocked, or the guest is frozen. */
+/**
+ * Returns the answer, or undefined if the agent refuses the command: the agent is too old for it, blocks it, or the
+ * guest is frozen.
+ */
 export async function unlessRefused<T>(answer: Promise<T>): Promise<T | undefined> {
   try {
     return await answer;
@@ -64,7 +67,10 @@ export class GuestAgent {
     });
   }
 
-  /** Resolves once the agent has answered. A frozen guest does so too, and logs nothing for it. */
+  /**
+   * Resynchronises with the agent, and resolves once it has answered. A frozen guest answers too, and logs nothing for
+   * it.
+   */
   async greet(timeoutMs: number): Promise<void> {
     this.lines.socket.write(RESET);
     await unlessRefused(this.execute('guest-sync', { id: 1 }, timeoutMs));
@@ -107,7 +113,10 @@ export class GuestAgent {
     return (await this.execute('guest-exec', { path: '/bin/sh', 'input-data': input, 'capture-output': true })).pid;
   }
 
-  /** Waits for a script as long as the connection lasts. Returns its exit code, if it has one, its last error and its output. */
+  /**
+   * Waits for a script to exit, for as long as the connection lasts. Returns its exit code if it has one, the last line
+   * of its stderr (`said`), and its stdout.
+   */
   async ended(pid: number): Promise<{ code: number | undefined; said: string; output: string }> {
     for (let polls = 1; ; polls += 1) {
       await sleep(backoffDelay(polls, [20, 500]));

@@ -1,15 +1,15 @@
 /** Sets the clock of a guest, which stands still while QEMU pauses it. */
 import { type GuestAgent, unlessRefused } from './client.ts';
 
-/** A smaller difference in ms is left alone. */
+/** An offset up to this many ms is not corrected. */
 const TOLERANCE_MS = 50;
 /** A reading with a larger error in ms does not show that a clock is right. */
 const ERROR_MAX_MS = 100;
 const READINGS = 3;
-/** On a busy host, the time may be outdated when it arrives. */
+/** Maximum number of corrections. On a busy host, the time that was sent may be outdated when it arrives. */
 const CORRECTIONS = 3;
 
-/** The guest's clock minus the host's, and by how much that may be wrong. It takes the quickest of a few readings. */
+/** Returns the guest's clock minus the host's, and the margin of error. It uses the quickest of a few readings. */
 export async function readClock(agent: GuestAgent): Promise<{ offsetMs: number; errorMs: number }> {
   let best = { offsetMs: 0, errorMs: Number.POSITIVE_INFINITY };
   for (let count = 0; count < READINGS; count += 1) {
@@ -21,7 +21,7 @@ export async function readClock(agent: GuestAgent): Promise<{ offsetMs: number; 
   return best;
 }
 
-/** Brings the guest's clock to the host's. Resolves only after a reading has shown that. */
+/** Sets the guest's clock to the host's time. Resolves only after a reading has confirmed that they agree. */
 export async function setClock(agent: GuestAgent): Promise<void> {
   let wasRefused = false;
   for (let count = 0; ; count += 1) {
@@ -31,7 +31,8 @@ export async function setClock(agent: GuestAgent): Promise<void> {
       throw new Error('the guest answers too slowly to compare its clock');
     }
     if (count === CORRECTIONS) throw new Error(`its clock still differs by ${Math.round(offsetMs)} ms`);
-    // Without hwclock, new agents set the clock and report an error. Older ones do nothing, so GNU's date must.
+    // In a guest without hwclock, `guest-set-time` reports an error. New agents still set the clock. Older ones do not,
+    // so GNU `date` is the fallback.
     if (wasRefused) {
       const pid = await unlessRefused(agent.start(`date -s '${(-offsetMs / 1000).toFixed(3)} seconds'`));
       if (pid !== undefined) await agent.ended(pid);

@@ -1,4 +1,7 @@
-/** The commands of qemu-ga that n3x uses (qemu-ga-ref(7)). A guest writes the results, so the schemas cut and clean them. */
+/**
+ * The commands of qemu-ga that n3x uses (qemu-ga-ref(7)). The results come from an untrusted guest, so the schemas
+ * truncate and sanitise them.
+ */
 import { GUEST_TEXT_MAX } from '@n3x/core/api/guest-routes';
 import { z } from 'zod';
 import { takes } from '../qmp/commands.ts';
@@ -6,19 +9,21 @@ import { takes } from '../qmp/commands.ts';
 /** Maximum number of items of a list that are read at all. A guest with containers has hundreds of links and mounts. */
 export const ITEMS_MAX = 2048;
 
-/** One short line without control characters, or marks that change the direction of text. */
-export function guestText(said: string): string {
-  return said
+/**
+ * Sanitises a guest's output to one short line, without control characters or marks that change the direction of text.
+ */
+export function guestText(raw: string): string {
+  return raw
     .slice(0, GUEST_TEXT_MAX)
     .replace(/[\p{C}\p{Zl}\p{Zp}]+/gu, ' ')
     .trim();
 }
 
-function list<Item extends z.ZodType>(item: Item, most = ITEMS_MAX) {
-  return z.preprocess((all) => (Array.isArray(all) ? all.slice(0, most) : all), z.array(item));
+function list<Item extends z.ZodType>(item: Item, maxItems = ITEMS_MAX) {
+  return z.preprocess((all) => (Array.isArray(all) ? all.slice(0, maxItems) : all), z.array(item));
 }
 
-const plain = takes<undefined>();
+const noArguments = takes<undefined>();
 const text = z.string().transform(guestText);
 const bytes = z.number().min(0).optional();
 const base64 = z.string().transform((data) => Buffer.from(data, 'base64').toString('utf8'));
@@ -26,17 +31,17 @@ const address = z.object({ 'ip-address': text, prefix: z.int() });
 
 const TABLE = {
   'guest-sync': takes<{ id: number }>(),
-  'guest-info': plain.returns(z.object({ version: text })),
+  'guest-info': noArguments.returns(z.object({ version: text })),
   /** It has no answer when it succeeds. */
-  'guest-shutdown': plain,
+  'guest-shutdown': noArguments,
 
-  'guest-fsfreeze-status': plain.returns(text),
-  /** Both count file systems. */
-  'guest-fsfreeze-freeze': plain.returns(z.int()),
-  'guest-fsfreeze-thaw': plain.returns(z.int()),
+  'guest-fsfreeze-status': noArguments.returns(text),
+  /** Freeze and thaw both return the number of file systems that they affected. */
+  'guest-fsfreeze-freeze': noArguments.returns(z.int()),
+  'guest-fsfreeze-thaw': noArguments.returns(z.int()),
 
   /** In ns since 1970. */
-  'guest-get-time': plain.returns(
+  'guest-get-time': noArguments.returns(
     z
       .number()
       .min(-(2 ** 63))
@@ -44,12 +49,14 @@ const TABLE = {
   ),
   'guest-set-time': takes<{ time: number }>(),
 
-  'guest-get-osinfo': plain.returns(z.object({ 'pretty-name': text.optional(), 'kernel-release': text.optional() })),
-  'guest-get-host-name': plain.returns(z.object({ 'host-name': text })),
-  'guest-network-get-interfaces': plain.returns(
+  'guest-get-osinfo': noArguments.returns(
+    z.object({ 'pretty-name': text.optional(), 'kernel-release': text.optional() }),
+  ),
+  'guest-get-host-name': noArguments.returns(z.object({ 'host-name': text })),
+  'guest-network-get-interfaces': noArguments.returns(
     list(z.object({ name: text, 'ip-addresses': list(address, 16).optional() })),
   ),
-  'guest-get-fsinfo': plain.returns(
+  'guest-get-fsinfo': noArguments.returns(
     list(z.object({ mountpoint: text, type: text, 'used-bytes': bytes, 'total-bytes': bytes })),
   ),
   'guest-ssh-get-authorized-keys': takes<{ username: string }>().returns(z.object({ keys: list(z.string()) })),

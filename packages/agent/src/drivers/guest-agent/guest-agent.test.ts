@@ -11,7 +11,7 @@ import { whilePaused } from '../guests/guest-pause.ts';
 import type { RunningGuest } from '../guests/running-guests.ts';
 import { eventually, inlineVm, TestHost } from '../vm/test-host.ts';
 import { readClock } from './clock.ts';
-import { agentAnswers, leaveAgent, withAgent } from './port.ts';
+import { abortAgentWork, agentAnswers, withAgent } from './port.ts';
 
 t.setTimeout(600_000);
 const WAIT_MS = 120_000;
@@ -126,7 +126,7 @@ t.test('a long pause for a snapshot does not make it unhealthy', async (t) => {
   await holding((running) =>
     whilePaused(running, async () => {
       // An attempt at the clock may have reached the agent just before the pause, and probes would count its answer.
-      leaveAgent(guest.pid);
+      abortAgentWork(guest.pid);
       // As long as three probes that get no answer.
       for (let count = 0; count < 3; count += 1) t.notOk(await agentAnswers(guest, 3000));
       t.equal(host.observed[0]?.unhealthy, undefined);

@@ -1,4 +1,7 @@
-/** The work of a host with the agents of its guests. It runs in the background, so no action and no poll waits for a guest. */
+/**
+ * The host's background work with the agents of its guests: it sets clocks and ssh keys, and gets reports and memory
+ * usage. No driver action and no poll waits for a guest.
+ */
 import type { GuestReport } from '@n3x/core/api/guest-routes';
 import { backoffDelay } from '@n3x/core/base/backoff';
 import { describeError } from '@n3x/core/base/errors';
@@ -11,26 +14,28 @@ import { CommandRefused } from '../qmp/request.ts';
 import { AgentFailure } from './client.ts';
 import { setClock } from './clock.ts';
 import { setKeys } from './keys.ts';
-import { findOpenPort, type GuestProcess, leaveAgent, withAgent } from './port.ts';
+import { abortAgentWork, findOpenPort, type GuestProcess, withAgent } from './port.ts';
 import { askGuest, memoryByBalloon } from './report.ts';
 
-/** Time in ms for one attempt at a clock. */
+/** Time limit in ms for one attempt to set a guest's clock. */
 const CLOCK_MS = 15_000;
 /** Attempts before a warning. Together they outlast the longest freeze of file systems. */
 const CLOCK_ATTEMPTS = 8;
-/** Time in ms between two polls for an agent, while keys wait for one. */
+/** Interval in ms at which the port is checked for an agent, while ssh keys wait to be set. */
 const PORT_POLL_MS = 15_000;
-/** A balloon gets new figures this often, in ms. */
+/** Interval in ms at which a guest's memory balloon updates its statistics. */
 const BALLOON_MS = 10_000;
-/** Balloons that are read at the same time. The others keep their last figure until a later request. */
+/**
+ * Maximum number of balloons that are read at the same time. The others keep their last value until a later request.
+ */
 const BALLOONS_MAX = 32;
-/** Time in ms that a request waits for a new figure. */
+/** Time in ms that a request waits for a new value. */
 const BALLOON_WAIT_MS = 100;
 
-/** What is known about one process. Times are from `performance.now()`. */
+/** What is known about one VM process. Times are from `performance.now()`. */
 interface Guest extends GuestProcess {
   uid?: string;
-  /** Set from a pause until its clock is right. */
+  /** Retry state for setting the clock. Present from a pause of the guest until its clock is right again. */
   clock?: { attempts: number; dueMs: number } | undefined;
   isSettingClock?: boolean;
   /** Failed attempts in a row, over all pauses. */
@@ -40,10 +45,10 @@ interface Guest extends GuestProcess {
   isSettingKeys?: boolean;
   portLookMs?: number;
   isPaused?: boolean;
-  /** The bytes of memory that it last said it uses, and when it was last asked. */
+  /** The bytes of memory in use that the guest last reported, and when it was last asked. */
   usedBytes?: number | undefined;
   balloonAskedMs?: number;
-  /** The report in progress, and the generation of the keys that it judges. */
+  /** The report in progress, and the generation of the ssh keys that it checks. */
   report?: { generation: number | undefined; answer: Promise<GuestReport> } | undefined;
 }
 
@@ -51,8 +56,8 @@ function codeOf(error: unknown): AgentFailure['code'] | undefined {
   return error instanceof AgentFailure ? error.code : undefined;
 }
 
-/** Whether a guest has no agent, or has blocked `guest-get-time` in it. */
-function keepsOwnClock(error: unknown, attempts: number): boolean {
+/** Whether n3x should stop trying to set the clock: the guest has no agent, or its agent blocks `guest-get-time`. */
+function givesUpOnClock(error: unknown, attempts: number): boolean {
   // An agent also refuses while its file systems are frozen.
   if (error instanceof CommandRefused) return attempts >= CLOCK_ATTEMPTS;
   // Just after a live migration, QEMU may not have opened the port yet.
@@ -76,13 +81,16 @@ export class GuestAgents {
     this.#onChange = onChange;
   }
 
-  /** Takes each poll of the host, begins the work that is due, and adds what is known about keys and clocks. */
+  /**
+   * Processes one poll of the host: starts the work that is due, and returns the VMs with the state of their ssh keys
+   * and clocks.
+   */
   tend(vms: readonly ObservedVm[]): ObservedVm[] {
     const running = new Set(vms.map(({ process }) => process?.pid));
     for (const guest of this.#guests.values()) if (!running.has(guest.pid)) this.#forget(guest);
     return vms.map((vm) => {
       if (vm.process === undefined || vm.managed === undefined) return vm;
-      const guest = this.#of({ name: vm.name, pid: vm.process.pid });
+      const guest = this.#recordOf({ name: vm.name, pid: vm.process.pid });
       guest.uid = vm.managed.uid;
       guest.isPaused = vm.frozen === true || vm.runState !== undefined || isUnderWay(vm.transfer);
       if (guest.isPaused) this.notePause(guest, true);
@@ -95,14 +103,20 @@ export class GuestAgents {
     });
   }
 
-  /** A pause begins or has ended. The beginning counts too, because a guard may end a pause without n3xd. */
+  /**
+   * Schedules a clock correction when a pause begins or ends. The beginning counts too, because an undo guard may
+   * resume the guest without n3xd.
+   */
   notePause(process: GuestProcess, isPaused: boolean): void {
-    const guest = this.#of(process);
+    const guest = this.#recordOf(process);
     guest.clock = { attempts: 0, dueMs: 0 };
     if (!isPaused) void this.#setClock(guest);
   }
 
-  /** The action `keys`. While a script runs, it does nothing, and the loop asks again. */
+  /**
+   * Runs the driver action `keys`: starts to set a guest's ssh keys. It does nothing while an earlier script still
+   * runs, and the reconciler asks again.
+   */
   beginKeys({ name, uid, wanted }: Extract<DriverAction, { type: 'keys' }>): void {
     const guest = this.#guests.get(name);
     if (guest?.uid !== uid || guest.isSettingKeys) return;
@@ -122,7 +136,10 @@ export class GuestAgents {
     );
   }
 
-  /** What the guest of a VM says; null without a process. Requests at the same time share one answer. Never rejects. */
+  /**
+   * Returns the guest's report about itself, or null if the VM has no process. Concurrent requests share one answer.
+   * Never rejects.
+   */
   async report(vm: Keyed & { readonly name: string; readonly uid: string }): Promise<GuestReport | null> {
     const guest = this.#guests.get(vm.name);
     if (guest?.uid !== vm.uid) return null;
@@ -140,7 +157,10 @@ export class GuestAgents {
     return await guest.report.answer;
   }
 
-  /** The bytes of memory that a guest says it uses. Only requests read its balloon, and a busy QEMU delays none. Never rejects. */
+  /**
+   * Returns the bytes of memory that a guest reports as used. Its balloon is read only on request, and if QEMU is busy
+   * the last value is returned. Never rejects.
+   */
   async usedMemory({ name, uid }: { readonly name: string; readonly uid: string }): Promise<number | undefined> {
     const guest = this.#guests.get(name);
     if (guest?.uid !== uid || guest.isPaused) return undefined;
@@ -157,7 +177,7 @@ export class GuestAgents {
     for (const guest of this.#guests.values()) this.#forget(guest);
   }
 
-  #of({ name, pid }: GuestProcess): Guest {
+  #recordOf({ name, pid }: GuestProcess): Guest {
     const known = this.#guests.get(name);
     const guest = known?.pid === pid ? known : { name, pid };
     this.#guests.set(name, guest);
@@ -167,7 +187,7 @@ export class GuestAgents {
   #forget(guest: Guest): void {
     this.#guests.delete(guest.name);
     guest.clock = undefined;
-    leaveAgent(guest.pid);
+    abortAgentWork(guest.pid);
   }
 
   async #readBalloon(guest: Guest): Promise<void> {
@@ -178,6 +198,10 @@ export class GuestAgents {
     guest.usedBytes = memory && Math.max(0, memory.totalBytes - memory.freeBytes);
   }
 
+  /**
+   * Checks whether an agent has appeared in a guest whose keys wait for one. If so, their state becomes `failed`, so
+   * that they are retried.
+   */
   async #lookForAgent(guest: Guest): Promise<void> {
     if (performance.now() < (guest.portLookMs ?? 0)) return;
     guest.portLookMs = performance.now() + PORT_POLL_MS;
@@ -193,11 +217,11 @@ export class GuestAgents {
     guest.isSettingClock = true;
     const failure = await withAgent(guest, CLOCK_MS, setClock).catch((error: unknown) => ({ error }));
     guest.isSettingClock = false;
-    // Another pause has come meanwhile.
+    // The guest was paused again during this attempt, so start over.
     if (guest.clock !== clock) return await this.#setClock(guest);
     clock.attempts += 1;
     clock.dueMs = performance.now() + backoffDelay(clock.attempts);
-    if (failure === undefined || keepsOwnClock(failure.error, clock.attempts)) {
+    if (failure === undefined || givesUpOnClock(failure.error, clock.attempts)) {
       const wasFailing = isClockFailing(guest);
       guest.clock = undefined;
       guest.clockFailures = 0;

@@ -14,9 +14,13 @@ import { type GuestProcess, withAgent } from './port.ts';
 const START_MS = 15_000;
 const SCRIPT_MS = 60_000;
 
-/** Resolves once the guest has confirmed the keys. The agent's own commands for keys know no other account, and keep no record. */
+/**
+ * Sets the ssh keys with a script, and resolves once the guest has confirmed them. qemu-ga's own key commands are not
+ * used: they know no other account, and keep no record.
+ */
 export async function setKeys(guest: GuestProcess, uid: string, wanted: WantedKeys): Promise<void> {
-  // Two turns, so that a freeze between them does not start a second script.
+  // The start and the wait are separate calls. A freeze interrupts and repeats a call, and must not start a second
+  // script.
   const pid = await withAgent(guest, START_MS, (agent) => agent.start(keysScript(uid, wanted)));
   const { code, said } = await withAgent(guest, SCRIPT_MS, (agent) => agent.ended(pid));
   if (code === KEYS_TOO_EARLY) throw new Error('cloud-init has not finished');
@@ -31,7 +35,10 @@ function keyIn(line: string): string[] {
   return [`${words[at]} ${words[at + 1]} ${guestText(words.slice(at + 2).join(' '))}`.trim()];
 }
 
-/** Undefined if the agent does not tell them. Agents before 5.2 can only read the file, and NixOS has a second one. */
+/**
+ * Returns root's authorised ssh keys, or undefined if the agent cannot read them. Agents before 5.2 have no command for
+ * this, so the file is read instead. NixOS has further files.
+ */
 export async function readRootKeys(agent: GuestAgent, isNixos: boolean): Promise<string[] | undefined> {
   const linesOf = async (path: string) => (await unlessRefused(agent.read(path)))?.split('\n', ITEMS_MAX);
   const linesInHome = async () => {
@@ -46,7 +53,7 @@ export async function readRootKeys(agent: GuestAgent, isNixos: boolean): Promise
   return (own ?? declared) && [...(own ?? []), ...new Set([...(declared ?? []), ...(ofVm ?? [])])].flatMap(keyIn);
 }
 
-/** Keys as a report has them. The fingerprint is as from `ssh-keygen -l`. */
+/** Converts keys to their form in a report. The fingerprint is that of `ssh-keygen -l`. */
 export function shownKeys(found: readonly string[], { keys }: WantedKeys): GuestReport['rootKeys'] {
   return found.slice(0, GUEST_LIST_MAX).map((key) => {
     const [, , blob = '', comment = ''] = SSH_KEY.exec(key) ?? [];
@@ -55,13 +62,17 @@ export function shownKeys(found: readonly string[], { keys }: WantedKeys): Guest
   });
 }
 
-/** The last attempt of {@link setKeys} at the wanted keys. */
+/** The result of the last attempt of {@link setKeys} to set the wanted keys. */
 export interface KeysResult {
   readonly isConfirmed: boolean;
   readonly problem?: string | undefined;
 }
 
-function doubtOf(wanted: WantedKeys, ofRoot: readonly string[] | undefined, isSet: boolean): string | undefined {
+/**
+ * Returns why the wanted keys cannot count as confirmed, or undefined if they can. `isSet`: the script has reported
+ * success.
+ */
+function whyUnconfirmed(wanted: WantedKeys, ofRoot: readonly string[] | undefined, isSet: boolean): string | undefined {
   if (ofRoot === undefined) return isSet ? undefined : 'no guest agent reports its ssh keys';
   const kept = keysWithout(wanted.removed, keysWithout(wanted.removed, ofRoot));
   if (kept.length > 0) return `root still accepts ${keysText(kept)}`;
@@ -70,13 +81,13 @@ function doubtOf(wanted: WantedKeys, ofRoot: readonly string[] | undefined, isSe
   return isSet || wanted.removed.length === 0 ? undefined : 'root has them, but a removed key may open another account';
 }
 
-/** Whether the guest has the wanted keys, by its own word. */
+/** Decides whether the guest has the wanted keys, according to what the guest itself reports. */
 export function judgeLogin(
   wanted: WantedKeys,
   ofRoot: readonly string[] | undefined,
   last: KeysResult,
 ): GuestReport['login'] {
-  const why = [doubtOf(wanted, ofRoot, last.isConfirmed), last.problem].filter(Boolean).join('; ');
+  const why = [whyUnconfirmed(wanted, ofRoot, last.isConfirmed), last.problem].filter(Boolean).join('; ');
   if (why === '') return { isConfirmed: true, message: 'confirmed by the guest' };
   return { isConfirmed: false, message: guestText(`not confirmed by the guest: ${why}`) };
 }

@@ -1,12 +1,15 @@
-/** The serial port of a guest's agent. It serves one client, so all users in n3xd take turns here. */
+/**
+ * Shares the serial port of a guest's agent. The port serves one client at a time, so all callers in n3xd queue here. A
+ * turn is one caller's place in that queue, and then its use of the port.
+ */
 import { AGENT_PORT } from '@n3x/core/guest/volume-care';
 import { KeyedQueue } from '../../base/keyed-queue.ts';
 import { connectOwned } from '../../base/owned-socket.ts';
-import { controlSocket, pathOf, valuesOf } from '../qmp/process-arguments.ts';
+import { controlSocket, flagValues, pathOf } from '../qmp/process-arguments.ts';
 import { Qmp } from '../qmp/qmp.ts';
 import { AgentFailure, GuestAgent } from './client.ts';
 
-/** The port of the flakes that n3x writes, and the usual one. */
+/** The names of the port: that in the flakes that n3x writes, and qemu-ga's default. */
 const PORTS = [AGENT_PORT, 'org.qemu.guest_agent.0'];
 /** Time in ms for QEMU to say whether the port is open. */
 const QEMU_MS = 1000;
@@ -19,7 +22,10 @@ export interface GuestProcess {
 
 type Work<T> = (agent: GuestAgent) => Promise<T>;
 
-/** A user of a port, waiting or at work. */
+/**
+ * One caller that waits for a port or uses it. With `givesWay`, {@link withAgentNow} may interrupt it. `hasAnswer`: the
+ * agent has responded.
+ */
 interface Turn {
   readonly pid: number;
   readonly givesWay: boolean;
@@ -39,6 +45,7 @@ function optionOf(option: string | undefined, key: string): string | undefined {
     ?.slice(key.length + 1);
 }
 
+/** Asks QEMU why the agent cannot answer. Returns undefined if QEMU knows no reason. */
 async function askQemu(pid: number, chardev: string): Promise<'NoAgent' | 'Paused' | undefined> {
   const socket = await controlSocket(pid);
   if (socket === undefined) return undefined;
@@ -48,22 +55,25 @@ async function askQemu(pid: number, chardev: string): Promise<'NoAgent' | 'Pause
   return (await qmp.execute('query-status')).running ? undefined : 'Paused';
 }
 
-/** The socket of the port. Rejects immediately with an `AgentFailure` if QEMU knows that no answer can come. */
+/**
+ * Returns the path of the port's socket. Rejects immediately with an `AgentFailure` if QEMU knows that no answer can
+ * come.
+ */
 export async function findOpenPort(pid: number): Promise<string> {
-  const devices = await valuesOf(pid, '-device');
+  const devices = await flagValues(pid, '-device');
   const [device] = PORTS.flatMap((name) => devices.filter((one) => optionOf(one, 'name') === name));
   const id = optionOf(device, 'chardev');
-  const chardev = (await valuesOf(pid, '-chardev')).find((one) => optionOf(one, 'id') === id);
+  const chardev = (await flagValues(pid, '-chardev')).find((one) => optionOf(one, 'id') === id);
   const path = optionOf(chardev, 'path');
   if (id === undefined || path === undefined) throw new AgentFailure('NoPort');
-  // While QEMU serves another client, only the agent itself can tell.
+  // If QEMU is busy with another client, carry on: only a request to the agent can then show whether it answers.
   const obstacle = await askQemu(pid, id).catch(() => undefined);
   if (obstacle !== undefined) throw new AgentFailure(obstacle);
   return pathOf(pid, path);
 }
 
 /** Runs `work` in its turn. An abort ends the turn immediately, even during a wait. */
-async function take<T>({ pid }: GuestProcess, turn: Turn, greetMs: number, work: Work<T>): Promise<T> {
+async function runTurn<T>({ pid }: GuestProcess, turn: Turn, greetMs: number, work: Work<T>): Promise<T> {
   const { signal } = turn.abort;
   const aborted = new Promise<never>((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
   const use = async (): Promise<T> => {
@@ -92,8 +102,8 @@ async function take<T>({ pid }: GuestProcess, turn: Turn, greetMs: number, work:
 }
 
 /**
- * Runs `work` with the agent, and rejects with an `AgentFailure` after `limitMs` in all. It gives way to
- * {@link withAgentNow} and then begins again, so `work` must be safe to repeat.
+ * Runs `work` with the agent, and rejects with an `AgentFailure` after `limitMs` in total. {@link withAgentNow} can
+ * interrupt it. It then starts again, so `work` must be safe to repeat.
  */
 export async function withAgent<T>(guest: GuestProcess, limitMs: number, work: Work<T>): Promise<T> {
   const deadline = performance.now() + limitMs;
@@ -105,7 +115,7 @@ export async function withAgent<T>(guest: GuestProcess, limitMs: number, work: W
     };
     const timer = setTimeout(giveUp, Math.max(0, deadline - performance.now()));
     try {
-      return await take(guest, turn, limitMs, work);
+      return await runTurn(guest, turn, limitMs, work);
     } catch (error) {
       if (error !== GAVE_WAY) throw error;
     } finally {
@@ -114,10 +124,13 @@ export async function withAgent<T>(guest: GuestProcess, limitMs: number, work: W
   }
 }
 
-/** Takes the port from all other work, for a freeze or a shutdown. `greetMs` limits the agent's first answer. */
+/**
+ * Runs `work` with priority, for a freeze or a shutdown: it interrupts all {@link withAgent} calls for this guest.
+ * `greetMs` limits the agent's first answer.
+ */
 export function withAgentNow<T>(guest: GuestProcess, greetMs: number, work: Work<T>): Promise<T> {
   for (const { pid, givesWay, abort } of turns) if (pid === guest.pid && givesWay) abort.abort(GAVE_WAY);
-  return take(
+  return runTurn(
     guest,
     { pid: guest.pid, givesWay: false, abort: new AbortController(), hasAnswer: false },
     greetMs,
@@ -132,7 +145,7 @@ export function agentAnswers(guest: GuestProcess, limitMs: number): Promise<bool
   );
 }
 
-/** Ends the work that {@link withAgent} does for a process. */
-export function leaveAgent(pid: number): void {
+/** Aborts all {@link withAgent} calls for a process. */
+export function abortAgentWork(pid: number): void {
   for (const turn of turns) if (turn.pid === pid && turn.givesWay) turn.abort.abort(new AgentFailure('NoAnswer'));
 }

@@ -1,4 +1,4 @@
-/** Asks a guest about itself, for people to read. */
+/** Builds a guest's report about itself, for display: system, addresses, memory, file systems and ssh keys. */
 import { isIP } from 'node:net';
 import { GUEST_LIST_MAX, type GuestReport } from '@n3x/core/api/guest-routes';
 import { type Keyed, wantedKeys } from '@n3x/core/model/vm/guest-keys';
@@ -12,28 +12,31 @@ import { judgeLogin, type KeysResult, readRootKeys, shownKeys } from './keys.ts'
 import { type GuestProcess, withAgent } from './port.ts';
 
 const QEMU_MS = 500;
-/** Older figures of the balloon are from the guest's boot, or from before it hung. */
+/** Maximum age of the balloon's statistics. Older ones date from the guest's boot, or from before it hung. */
 const FRESH_SECONDS = 60;
 
-/** A figure that the guest has not sent is -1, or 2^64 - 1. */
+/** QEMU reports a value that the guest has not sent as -1, or 2^64 - 1. This schema rejects both. */
 const bytes = z.int().min(0);
 const statsSchema = z.object({
   'last-update': z.number(),
   stats: z.object({ 'stat-total-memory': bytes, 'stat-available-memory': bytes }),
 });
 
-/** Needs no agent. Rejects if QEMU is busy or has no balloon. */
+/**
+ * Reads a guest's memory usage from its balloon device, which needs no agent. Rejects if QEMU is busy or has no
+ * balloon.
+ */
 export async function memoryByBalloon(pid: number): Promise<GuestReport['memory']> {
   const socket = await controlSocket(pid);
   if (socket === undefined) return undefined;
   using qmp = await Qmp.open(socket, QEMU_MS);
-  const said = await qmp.execute('qom-get', { path: '/machine/peripheral/balloon', property: 'guest-stats' });
-  const found = statsSchema.safeParse(said).data;
+  const answer = await qmp.execute('qom-get', { path: '/machine/peripheral/balloon', property: 'guest-stats' });
+  const found = statsSchema.safeParse(answer).data;
   if (found === undefined || Date.now() / 1000 - found['last-update'] > FRESH_SECONDS) return undefined;
   return { totalBytes: found.stats['stat-total-memory'], freeBytes: found.stats['stat-available-memory'] };
 }
 
-/** Needs Linux, and an agent that may read files. */
+/** Reads a guest's memory usage from /proc/meminfo. Needs Linux, and an agent that may read files. */
 async function memoryByAgent(agent: GuestAgent): Promise<GuestReport['memory']> {
   const text = await agent.read('/proc/meminfo');
   const total = /^MemTotal: +(\d{1,12}) kB$/m.exec(text)?.[1];
@@ -45,7 +48,7 @@ async function memoryByAgent(agent: GuestAgent): Promise<GuestReport['memory']> 
 export const REPORT_MS = 4000;
 
 const LOCAL_ADDRESS = /^(?:127\.|169\.254\.|::1$|fe80:)/i;
-/** These are always full. */
+/** File systems of these types are always full, so the report omits them. */
 const READ_ONLY_TYPES = ['squashfs', 'erofs', 'iso9660', 'udf', 'cdfs'];
 
 async function readAddresses(agent: GuestAgent): Promise<GuestReport['addresses']> {
@@ -67,7 +70,10 @@ async function readFileSystems(agent: GuestAgent): Promise<GuestReport['fileSyst
     .slice(0, GUEST_LIST_MAX);
 }
 
-/** Never rejects. After a failure, the report has the problem and the answers before it. */
+/**
+ * Collects a guest's report. Never rejects: after a failure, the report has the problem and the answers received so
+ * far.
+ */
 export async function askGuest(guest: GuestProcess, vm: Keyed, keys: () => KeysResult): Promise<GuestReport> {
   const deadline = performance.now() + REPORT_MS;
   const hasOwnSystem = bootOf(vm.spec.source) !== undefined;

@@ -3,8 +3,8 @@ import { AgentFailure, unlessRefused } from './client.ts';
 import { type GuestProcess, withAgentNow } from './port.ts';
 
 /**
- * Returns whether the agent took the request. It has `waitMs` for its first answer, and the same time to refuse. Never
- * rejects: the power button follows in any case.
+ * Returns whether the agent accepted the request. The agent has `waitMs` for its first answer, and the same time to
+ * refuse: it sends no answer on success. Never rejects, because the caller presses the power button in any case.
  */
 export function shutDownByAgent(guest: GuestProcess, waitMs: number): Promise<boolean> {
   return withAgentNow(guest, waitMs, async (agent) => {

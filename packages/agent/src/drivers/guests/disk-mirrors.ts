@@ -21,17 +21,18 @@ import type { RunningGuest } from './running-guests.ts';
 
 /** The names of n3x's jobs and of their targets begin with this. */
 export const PREFIX = 'n3x-copy-';
-/** The name of a target that is to become the guest's disk begins with this. */
-export const SUCCESSOR = 'n3x-disk-';
-/** The major version of QEMU from which on a job may surely start while its guest writes. */
+/** Name prefix of a successor: a target that is to replace the guest's disk. */
+export const SUCCESSOR_PREFIX = 'n3x-disk-';
+/** The first major version of QEMU in which a job can safely start while its guest writes. */
 export const STARTS_SAFELY = 9;
 /** Longest pause in ms for the start of a job. */
 const START_MS = 2_000;
 /** Time in ms for cancelled jobs to end. */
 const END_MS = 10_000;
 /**
- * Unit of the copy in bytes: one sector, so that no write of a guest lies inside a unit. For zeros written there, some
- * versions of QEMU compute a negative length (`do_sync_target_write` in block/mirror.c).
+ * Granularity of the copy in bytes: one sector, so that no write of a guest covers only part of a unit. For zeros
+ * written to part of a unit, some versions of QEMU compute a negative length (`do_sync_target_write` in
+ * block/mirror.c).
  */
 export const GRANULARITY = 512;
 /** The major version of QEMU that needs this unit for a full copy whose writes go to both files. */
@@ -39,22 +40,27 @@ export const NEEDS_GRANULARITY = 10;
 
 type Job = Result<'query-block-jobs'>[number];
 
-/** How a job copies. With direct I/O, the small unit makes it several times slower. */
-const WAYS = {
+/**
+ * The copy modes of a job, as options of `blockdev-mirror`. With direct I/O, the small granularity makes a job several
+ * times slower.
+ */
+const COPY_MODES = {
   /** Writes go to both files, so the job catches up with every guest. */
   fine: { sync: 'full', 'copy-mode': 'write-blocking', granularity: GRANULARITY },
-  /** The same in QEMU's own unit. See {@link NEEDS_GRANULARITY}. */
+  /** Like `fine`, but with QEMU's default granularity. See {@link NEEDS_GRANULARITY}. */
   active: { sync: 'full', 'copy-mode': 'write-blocking' },
   /** It falls behind a guest that writes faster than it copies. */
   background: { sync: 'full' },
-  /** The caller copies the present data. The job starts paused, and only notes each write until {@link mirrorWrites}. */
+  /**
+   * The caller copies the existing data. The job starts paused, and only records each write until {@link mirrorWrites}.
+   */
   prefilled: { sync: 'none' },
 } as const;
 
 /** A target that is to become the guest's disk. */
 export interface Successor {
   readonly node: string;
-  readonly way: keyof typeof WAYS;
+  readonly way: keyof typeof COPY_MODES;
   readonly isDevice: boolean;
   readonly isDirect: boolean;
   readonly mayUseIoUring: boolean;
@@ -67,7 +73,7 @@ export interface DiskMirror {
   /** Name of the volume, for messages. */
   readonly name: string;
   readonly image: string;
-  /** Makes an empty file of `bytes`, and calls `use` with a path at which QEMU can open it. */
+  /** Creates an empty target file of `bytes`, and calls `use` with a path at which QEMU can open it. */
   offer(bytes: number, use: (path: string) => Promise<unknown>): Promise<void>;
   readonly successor?: Successor;
 }
@@ -79,7 +85,7 @@ export async function ownJobs(control: Qmp): Promise<Job[]> {
 }
 
 /** Waits until all jobs of n3x have ended, and returns them. */
-async function endedJobs(control: Qmp): Promise<Job[]> {
+async function waitForJobsToEnd(control: Qmp): Promise<Job[]> {
   for (const deadline = performance.now() + END_MS; performance.now() < deadline; await sleep(1)) {
     const jobs = await ownJobs(control);
     if (jobs.every(({ status }) => status === 'concluded')) return jobs;
@@ -100,7 +106,10 @@ export async function areReady(control: Qmp, count: number): Promise<boolean> {
   return jobs.every(({ status }) => status === 'ready' || status === 'standby');
 }
 
-/** The drive for the id of each job. The id is also the name of its target, unless that is a successor. */
+/**
+ * Maps the id of each job to its drive. The id is also the node name of the job's target, unless the target is a
+ * successor.
+ */
 type Drives = ReadonlyMap<string, { readonly device: string; readonly successor: Successor | undefined }>;
 
 async function startJobs(control: Qmp, devices: Drives): Promise<void> {
@@ -109,7 +118,7 @@ async function startJobs(control: Qmp, devices: Drives): Promise<void> {
       'job-id': id,
       device,
       target: successor?.node ?? id,
-      ...WAYS[successor?.way ?? 'fine'],
+      ...COPY_MODES[successor?.way ?? 'fine'],
       // This stops only the job. With `report`, it would end while the guest runs.
       'on-source-error': 'stop',
       'on-target-error': 'stop',
@@ -118,8 +127,11 @@ async function startJobs(control: Qmp, devices: Drives): Promise<void> {
   }
 }
 
-/** A job has its bitmaps before it knows its length. If its target makes no holes, the length comes only after `START_MS`. */
-async function jobsHaveBitmaps(control: Qmp): Promise<void> {
+/**
+ * Waits until all jobs have their bitmaps, at most `START_MS`. A job that reports a length has them. If its target
+ * cannot make holes, the length comes only after that limit.
+ */
+async function waitForBitmaps(control: Qmp): Promise<void> {
   for (const deadline = performance.now() + START_MS; performance.now() < deadline; await sleep(1)) {
     if ((await ownJobs(control)).every(({ status, len }) => status !== 'running' || len > 0)) return;
   }
@@ -138,7 +150,7 @@ async function addSuccessor(control: Qmp, successor: Successor, filename: string
       ...(isCut && { size: bytes }),
     });
   };
-  // Not every build of QEMU has it.
+  // Fall back to threads, because not every build of QEMU has io_uring.
   if (!mayUseIoUring || (await unlessRefused(add('io_uring'))) === undefined) await add('threads');
 }
 
@@ -186,7 +198,7 @@ export async function startMirrors(guest: RunningGuest, mirrors: readonly DiskMi
     await whilePaused(guest, async (control) => {
       assert(control !== undefined, 'only QEMU has jobs');
       await startJobs(control, devices);
-      await jobsHaveBitmaps(control);
+      await waitForBitmaps(control);
     });
   }
   for (const [id, { successor }] of devices)
@@ -207,7 +219,7 @@ export async function detachMirrors(control: Qmp, count: number): Promise<void> 
   for (let at = 0; at < count; at += 1) {
     await control.execute('block-job-cancel', { device: `${PREFIX}${at}` });
   }
-  const jobs = await endedJobs(control);
+  const jobs = await waitForJobsToEnd(control);
   const failed = jobs.find(({ error }) => error !== undefined);
   if (failed !== undefined || jobs.length !== count) throw new Error(failed?.error ?? 'somebody has cancelled its job');
 }
@@ -218,17 +230,18 @@ export async function removeMirrors(guest: RunningGuest): Promise<void> {
   if (running.length > 0) {
     await whilePaused(guest, async (control) => {
       assert(control !== undefined, 'only QEMU has jobs');
-      // QEMU refuses if the job is just ending by itself. The next step finds a job that goes on.
+      // QEMU refuses if the job is just ending by itself. The wait below notices a job that keeps running.
       for (const { device: id } of running) await control.execute('job-cancel', { id }).catch(() => undefined);
-      await endedJobs(control);
+      await waitForJobsToEnd(control);
     });
   }
   await withControl(guest, async (control) => {
-    for (const { device: id } of await endedJobs(control)) await control.execute('job-dismiss', { id });
+    for (const { device: id } of await waitForJobsToEnd(control)) await control.execute('job-dismiss', { id });
     for (const { 'node-name': name } of await control.execute('query-named-block-nodes', { flat: true })) {
       if (name.startsWith(PREFIX)) await control.execute('blockdev-del', { 'node-name': name });
-      // QEMU refuses for the one that a drive has.
-      if (name.startsWith(SUCCESSOR)) await unlessRefused(control.execute('blockdev-del', { 'node-name': name }));
+      // QEMU refuses to delete a successor that a drive already uses.
+      if (name.startsWith(SUCCESSOR_PREFIX))
+        await unlessRefused(control.execute('blockdev-del', { 'node-name': name }));
     }
   });
 }

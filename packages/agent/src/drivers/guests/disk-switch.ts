@@ -1,4 +1,4 @@
-/** Lets a running guest go on with the target of a mirror job. See disk-switch.pl. */
+/** Switches a running guest from its disk to the target of a mirror job. See disk-switch.pl. */
 import { once } from 'node:events';
 import { dirname } from 'node:path';
 import { execSharing } from '../../base/exec.ts';
@@ -7,23 +7,27 @@ import type { Qmp } from '../qmp/qmp.ts';
 import { PREFIX } from './disk-mirrors.ts';
 
 const SCRIPT = scriptText(new URL('./disk-switch.pl', import.meta.url));
-/** Time in ms that n3xd waits for the script. That goes on afterwards, for example once a frozen guest thaws. */
+/**
+ * Time in ms that n3xd waits for the script. The script keeps running afterwards, and may finish once a frozen guest
+ * thaws.
+ */
 const WAIT_MS = 60_000;
 
-/** One switch of the only job of n3x in a guest. */
+/** The parameters of a switch. The guest must have exactly one mirror job of n3x. */
 export interface DiskSwitch {
-  /** The target of the job. */
+  /** The node name of the job's target. */
   readonly node: string;
-  /** The directory of its image, and the name that this gets. */
+  /** The directory of the target's image. After the switch, it is renamed to `volume`. */
   readonly copy: string;
   readonly volume: string;
-  /** Whether the guest ran before. */
+  /** Whether the guest was running before, and so must be resumed. */
   readonly resumes: boolean;
 }
 
 /**
- * Pivots to the target (`job-complete`), or only finishes what an earlier call has begun (`job-cancel`). It uses up `control`. When
- * it resolves, the directory has its new name exactly if the guest is on the target. After a rejection, the guest may be paused.
+ * Pivots to the target (`job-complete`), or only finishes what an earlier call has begun (`job-cancel`). It hands
+ * `control` to the script and closes it. When it resolves, the directory has its new name if and only if the guest is
+ * on the target. After a rejection, the guest may be paused.
  */
 export async function switchDisk(
   control: Qmp,

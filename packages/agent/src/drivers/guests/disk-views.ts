@@ -22,9 +22,9 @@ import type { RunningGuest } from './running-guests.ts';
 
 /** The names of views begin with this, and so do those of their jobs, nodes, exports and bitmaps. */
 const PREFIX = 'n3x-view-';
-/** In the directory of the VM. */
+/** The socket of QEMU's NBD server, in the directory of the VM. */
 const SOCKET = 'views.sock';
-/** The major version of QEMU that has no lock for each I/O thread any more. */
+/** The first major version of QEMU without a lock for each I/O thread. It can serve views safely. */
 const SERVES_SAFELY = 9;
 /** Time in ms for jobs and exports to end. */
 const END_MS = 30_000;
@@ -51,7 +51,7 @@ function granularityOf(bytes: number): number {
   return Math.max(BITMAP.unitBytes, 2 ** Math.ceil(Math.log2(bytes / BITMAP.bitsMax)));
 }
 
-async function until(what: string, isOver: () => Promise<boolean>): Promise<void> {
+async function waitForEnd(what: string, isOver: () => Promise<boolean>): Promise<void> {
   for (const deadline = performance.now() + END_MS; !(await isOver()); await sleep(1)) {
     if (performance.now() > deadline) throw new Error(`${what} did not end in time`);
   }
@@ -66,10 +66,10 @@ async function jobsOf(control: Qmp, prefix: string): Promise<string[]> {
 }
 
 async function removeExports(control: Qmp, prefix: string): Promise<void> {
-  // QEMU refuses for one that is ending already.
+  // QEMU refuses for an export that is already ending.
   for (const id of await exportsOf(control, prefix))
     await unlessRefused(control.execute('block-export-del', { id, mode: 'hard' }));
-  await until('an export', async () => (await exportsOf(control, prefix)).length === 0);
+  await waitForEnd('an export', async () => (await exportsOf(control, prefix)).length === 0);
 }
 
 /** The node of the raw drive that `findDisk` has found. Undefined if the drive is of another kind, or shares its file. */
@@ -89,8 +89,11 @@ export async function addFile(control: Qmp, { name }: DiskView, filename: string
   if ((await unlessRefused(add(true))) === undefined) await add(false);
 }
 
-/** Whether a QEMU can show views. With an I/O thread, an older one aborts when it adds the node, or when a reader leaves. */
-export async function showsViews(control: Qmp): Promise<boolean> {
+/**
+ * Whether a QEMU supports views. With an I/O thread, an older QEMU aborts when it adds the node, or when a reader
+ * disconnects.
+ */
+export async function supportsViews(control: Qmp): Promise<boolean> {
   const { qemu } = await control.execute('query-version');
   return qemu.major >= SERVES_SAFELY || (await control.execute('query-iothreads')).length === 0;
 }
@@ -104,7 +107,10 @@ export async function recordWrites(control: Qmp, disks: readonly DiskView[]): Pr
   await control.execute('transaction', { actions: disks.map(bitmapAction) });
 }
 
-/** Fixes a moment, and starts to write into each disk's file what its bitmap has recorded, as it is at that moment. */
+/**
+ * Starts a job for each disk that copies the blocks marked in its bitmap into its file. All jobs copy the data as it is
+ * at this instant.
+ */
 export async function startPatches(control: Qmp, disks: readonly DiskView[]): Promise<void> {
   const actions = disks.map(({ name, node }) => {
     const job = { 'job-id': name, device: node, target: `${name}-file`, 'auto-dismiss': false };
@@ -113,7 +119,7 @@ export async function startPatches(control: Qmp, disks: readonly DiskView[]): Pr
   await control.execute('transaction', { actions });
 }
 
-/** Whether those jobs have finished. Rejects if one has failed, or was ended. */
+/** Whether the jobs of {@link startPatches} have finished. Rejects if one has failed, or was ended. */
 export async function arePatched(control: Qmp, disks: readonly DiskView[]): Promise<boolean> {
   const all = await control.execute('query-block-jobs');
   return disks.every(({ name }) => {
@@ -123,7 +129,7 @@ export async function arePatched(control: Qmp, disks: readonly DiskView[]): Prom
   });
 }
 
-/** Fixes the moment of some views, and starts their bitmaps. That needs no pause. */
+/** Starts views of the disks as they are at this instant, and their bitmaps. The guest needs no pause. */
 export async function startViews(control: Qmp, views: readonly DiskView[]): Promise<void> {
   const { qemu } = await control.execute('query-version');
   // Without this option of QEMU 10.1, a write fails if its old data cannot be saved.
@@ -151,7 +157,10 @@ export async function exportViews(control: Qmp, views: readonly DiskView[]): Pro
     await control.execute('block-export-add', { type: 'nbd', id: name, 'node-name': name, name, writable: false });
 }
 
-/** Names the present NBD server of a QEMU, without asking it. It is another one, or none, after all its views have ended. */
+/**
+ * Returns an id of a QEMU's current NBD server, from its socket file and without asking QEMU. After all views have
+ * ended, the id differs or is undefined.
+ */
 export async function serverOf(pid: number): Promise<string | undefined> {
   const found = await unlessGone(lstat(socketOf(pid, SOCKET).path));
   return found && `${found.ino}/${found.ctimeMs}`;
@@ -163,8 +172,8 @@ export function readView({ pid }: Guest, { name }: DiskView): Promise<NbdClient>
 }
 
 /**
- * The ranges that the guest has written or discarded since the moment of the view `since`, which may have ended. `view` must be an
- * open one of the same disk. Undefined when QEMU has no such record.
+ * Returns the ranges that the guest has written or discarded since the view `since` was started. That view may have
+ * ended. `view` must be an open view of the same disk. Returns undefined when QEMU has no such record.
  */
 export async function writtenSince(guest: Guest, view: DiskView, since: string) {
   const { node, bytes } = view;
@@ -207,8 +216,8 @@ export async function removeBitmaps(control: Qmp, prefix: string): Promise<void>
 }
 
 /**
- * Ends the view with this name, however far it has come, or all views of a guest. Their bitmaps go on. QEMU neither resizes nor
- * mirrors a disk that has a view.
+ * Ends the view with this name, even if it is only partly set up, or all views of a guest. Their bitmaps keep
+ * recording. QEMU neither resizes nor mirrors a disk that has a view.
  */
 export async function endViews(control: Qmp, prefix = PREFIX): Promise<void> {
   const nodes = await control.execute('query-named-block-nodes', { flat: true });
@@ -222,9 +231,9 @@ export async function endViews(control: Qmp, prefix = PREFIX): Promise<void> {
   await removeExports(control, prefix);
   await remove('snapshot-access');
   for (const id of await jobsOf(control, prefix)) await unlessRefused(control.execute('job-cancel', { id }));
-  await until('a job', async () => {
+  await waitForEnd('a job', async () => {
     const left = await jobsOf(control, prefix);
-    // Only a patch waits for this. QEMU refuses while a job runs.
+    // Only patch jobs need to be dismissed. QEMU refuses while a job runs.
     for (const id of left) await unlessRefused(control.execute('job-dismiss', { id }));
     return left.length === 0;
   });

@@ -1,4 +1,4 @@
-/** The drives of a running QEMU (qemu-qmp-ref(7), `query-block` and `block_resize`). */
+/** Finds and resizes the drives of a running QEMU (qemu-qmp-ref(7), `query-block` and `block_resize`). */
 
 import { realpath } from '../../base/disk.ts';
 import { exists } from '../../base/files.ts';
@@ -12,12 +12,18 @@ import type { RunningGuest } from './running-guests.ts';
 const OF_VOLUME = /\/(v\d+-\d+)(?:@\w+)?\/volume\.img$/;
 const OF_COPY = /\/\.(v\d+-\d+)(?:@\w+)?\.copy\/volume\.img$/;
 
-/** The path in QEMU's name for a drive's file. A drive with options, such as a size, has them all in that name. */
+/**
+ * Extracts the path from QEMU's name for a drive's file. For a drive with options, such as a size, that name is JSON
+ * with all of them.
+ */
 export function pathIn(file: string): string {
   return /^json:.*"filename": *"([^"]*)"/.exec(file)?.[1] ?? file;
 }
 
-/** The uid of the volume of a drive that has moved to another pool. QEMU goes on naming the copy that it has opened. */
+/**
+ * Returns the uid of a drive's volume if it has moved to another pool. QEMU still reports the path of the copy that it
+ * opened.
+ */
 export function movedVolume(file: string): string | undefined {
   return OF_COPY.exec(pathIn(file))?.[1];
 }
@@ -31,7 +37,7 @@ export async function isOnCopy(control: Qmp): Promise<boolean> {
   return false;
 }
 
-/** The name of the drive that has an image, its name for that file, and the size that the guest sees. Undefined when there is none. */
+/** Finds the drive that uses `image`. Returns its name, QEMU's name for the file, and the size that the guest sees. */
 export async function findDisk(
   control: Qmp,
   guest: Pick<RunningGuest, 'pid'>,
@@ -55,7 +61,8 @@ export async function announceSize(guest: RunningGuest, image: string, bytes: nu
   await withControl(guest, async (control) => {
     const disk = await findDisk(control, guest, image);
     if (disk === undefined) return;
-    // A view may last for hours, and a guest with a full disk cannot wait. Its backup or replica begins again.
+    // QEMU cannot resize a disk that has a view (disk-views.ts). A view may last for hours, and a guest with a full
+    // disk cannot wait. So end it, and its backup or replica starts again.
     await endViews(control);
     await control.execute('block_resize', { device: disk.device, size: bytes });
   });

@@ -8,12 +8,15 @@ import { startGuard } from './undo-guard.ts';
 
 /** Longest freeze in ms. The timer inside a guest that n3x configures is longer. */
 export const FREEZE_LIMIT_MS = 50_000;
-/** Time in ms for the first answer. The agent may first have to finish a command of the work that gave way. */
+/**
+ * Time in ms for the first answer. The agent may first have to finish a command of the call that the freeze
+ * interrupted.
+ */
 const GREET_MS = 10_000;
 const THAW = 'guest-fsfreeze-thaw';
 const UNDO = { request: commandText(THAW, 'n3x-undo'), answer: 'n3x-undo' };
 
-/** How a freeze went. */
+/** The outcome of a freeze. */
 export interface Freeze {
   readonly frozenMs: number;
   /** Why the file systems were not frozen all the time. */
@@ -30,7 +33,9 @@ async function withThawed<T>(guest: RunningGuest, work: (agent: GuestAgent) => P
   });
 }
 
-/** Rejects before `work` if the guest does not freeze. */
+/**
+ * Freezes the file systems, runs `work` and thaws them. Rejects without running `work` if the guest does not freeze.
+ */
 async function freezeFor(
   guest: RunningGuest,
   agent: GuestAgent,
@@ -43,7 +48,7 @@ async function freezeFor(
   const frozen = await agent
     .execute('guest-fsfreeze-freeze', undefined, Math.min(ANSWER_MS, limitMs))
     .catch((error: unknown) => {
-      // A freeze that is late still happens. The guard's request follows it.
+      // The freeze may still happen after the timeout. The guard's thaw request then follows it.
       guard.end(false);
       throw new Error(`the guest did not freeze (${describeError(error)})`);
     });

@@ -9,7 +9,7 @@ import { DriverFailure, FileRefused } from '../../base/failure.ts';
 import type { ProcessSocket } from '../../base/owned-socket.ts';
 import { readProcess } from '../../base/process-identity.ts';
 import { LineSocket } from '../qmp/line-socket.ts';
-import { controlSocket, socketOf, valuesOf } from '../qmp/process-arguments.ts';
+import { controlSocket, flagValues, socketOf } from '../qmp/process-arguments.ts';
 import { Qmp } from '../qmp/qmp.ts';
 import { commandText } from '../qmp/request.ts';
 import type { RunningGuest } from './running-guests.ts';
@@ -17,10 +17,13 @@ import { startGuard, type Undo } from './undo-guard.ts';
 
 /** Longest pause in ms. The guest then continues, and the work counts as failed. */
 export const PAUSE_LIMIT_MS = 30_000;
-/** Time in ms to get the socket. A runner that has just started has none yet, and another client may hold it. */
+/**
+ * Time limit in ms for connecting. A runner that has just started has no socket yet, and another client may be using
+ * it.
+ */
 const CONNECT_MS = 20_000;
 const ANSWER_MS = 30_000;
-/** Time in ms to let a guest continue. Then its guard tries. */
+/** Time limit in ms for resuming a guest. After that, its undo guard tries. */
 const RESUME_MS = 10_000;
 const RETRY_MS = 200;
 
@@ -28,7 +31,7 @@ const RETRY_MS = 200;
 interface Connection {
   readonly lines: LineSocket;
   readonly qmp?: Qmp;
-  /** False when the guest stands still already, and must stay so. */
+  /** False when the guest is already paused or halted, and must stay so. */
   runs(): Promise<boolean>;
   pause(timeoutMs: number): Promise<unknown>;
   resume(): Promise<unknown>;
@@ -37,7 +40,7 @@ interface Connection {
 /** How one hypervisor is paused. */
 interface Control<Ready extends Connection = Connection> {
   socket(pid: number): Promise<ProcessSocket | undefined>;
-  /** Makes a new connection ready, or closes it and rejects. */
+  /** Performs the handshake on a new connection, or closes it and rejects. */
   greet(lines: LineSocket, timeoutMs: number): Promise<Ready>;
   readonly undo: Undo;
 }
@@ -66,7 +69,8 @@ function httpText(start: string, body = ''): string {
   return `${start} HTTP/1.1\r\nHost: localhost\r\n${type}\r\n${body}`;
 }
 
-function overHttp(flag: string, pause: string, resume: string): Control {
+/** Builds the control of a hypervisor with an HTTP API. `flag` is the command-line option that names its socket. */
+function httpControl(flag: string, pause: string, resume: string): Control {
   const ask = async (lines: LineSocket, request: string, timeoutMs: number): Promise<void> => {
     const deadline = performance.now() + timeoutMs;
     lines.send(request);
@@ -79,7 +83,7 @@ function overHttp(flag: string, pause: string, resume: string): Control {
   };
   return {
     async socket(pid) {
-      const [value] = await valuesOf(pid, flag);
+      const [value] = await flagValues(pid, flag);
       return value === undefined ? undefined : socketOf(pid, value.replace(/^path=/, ''));
     },
     greet: async (lines) => ({
@@ -94,15 +98,22 @@ function overHttp(flag: string, pause: string, resume: string): Control {
 
 const CONTROLS: ReadonlyMap<string, Control> = new Map<string, Control>([
   ['qemu', QEMU],
-  ['cloud-hypervisor', overHttp('--api-socket', httpText('PUT /api/v1/vm.pause'), httpText('PUT /api/v1/vm.resume'))],
+  [
+    'cloud-hypervisor',
+    httpControl('--api-socket', httpText('PUT /api/v1/vm.pause'), httpText('PUT /api/v1/vm.resume')),
+  ],
   [
     'firecracker',
-    overHttp('--api-sock', httpText('PATCH /vm', '{"state":"Paused"}'), httpText('PATCH /vm', '{"state":"Resumed"}')),
+    httpControl(
+      '--api-sock',
+      httpText('PATCH /vm', '{"state":"Paused"}'),
+      httpText('PATCH /vm', '{"state":"Resumed"}'),
+    ),
   ],
 ]);
 
 /** Throws `Unsupported` unless n3x can pause the guest's hypervisor. */
-export function refuseWithoutPause(guest: Omit<RunningGuest, 'note'>): void {
+export function requirePauseSupport(guest: Omit<RunningGuest, 'note'>): void {
   controlOf(guest);
 }
 
@@ -113,7 +124,7 @@ function controlOf({ name, hypervisor }: Omit<RunningGuest, 'note'>): Control {
   throw new DriverFailure('Unsupported', message, false);
 }
 
-/** A ready connection to a guest's control socket. Rejects with a `DriverFailure`. */
+/** Connects to a guest's control socket, and retries for up to `CONNECT_MS`. Rejects with a `DriverFailure`. */
 async function connect<Ready extends Connection>(
   guest: Omit<RunningGuest, 'note'>,
   control: Control<Ready>,
@@ -140,7 +151,10 @@ async function connect<Ready extends Connection>(
   }
 }
 
-/** Runs `work` with a connection to the control socket of a QEMU, and closes that. No other client is served meanwhile. */
+/**
+ * Runs `work` with a connection to the control socket of a QEMU, and then closes it. QEMU serves no other client
+ * meanwhile.
+ */
 export async function withControl<T>(
   guest: Omit<RunningGuest, 'note'>,
   work: (control: Qmp) => Promise<T>,
@@ -150,8 +164,9 @@ export async function withControl<T>(
 }
 
 /**
- * Runs `work` while the guest is paused, and returns the length of the pause in ms. The guest continues after `limitMs`
- * at the latest, even if n3xd dies. Rejects if that was before `work` had ended, but never while `work` runs.
+ * Runs `work` while the guest is paused, and returns the length of the pause in ms. The guest is resumed after
+ * `limitMs` at the latest, even if n3xd dies. If that happens before `work` has ended, it rejects, but only after
+ * `work` has ended.
  */
 export async function whilePaused(
   guest: RunningGuest,
@@ -177,7 +192,7 @@ export async function whilePaused(
         throw new DriverFailure('HostError', message, false);
       }
     } finally {
-      // If this fails, the guard tries, and waits longer for the answer.
+      // If resuming fails, the undo guard sends the request, and waits longer for the answer.
       const isUndone =
         isPaused &&
         (await connection.resume().then(
@@ -193,7 +208,7 @@ export async function whilePaused(
   }
 }
 
-/** Lets a guest continue that an earlier n3xd has paused. */
+/** Resumes a guest that an earlier n3xd has paused. */
 export async function resumeGuest(guest: RunningGuest): Promise<void> {
   const connection = await connect(guest, controlOf(guest));
   await connection.resume().finally(() => connection.lines.close());

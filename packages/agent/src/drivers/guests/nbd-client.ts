@@ -24,7 +24,7 @@ const OPTION_REPLY = { ack: 1, context: 4, firstError: 2 ** 31 } as const;
 const COMMAND = { read: 0, blockStatus: 7 } as const;
 const CHUNK = { isLast: 1, blockStatus: 5 } as const;
 
-/** Bytes of a disk. */
+/** A byte range of a disk. */
 interface Range {
   readonly offset: number;
   readonly length: number;
@@ -36,7 +36,7 @@ function u32(value: number): Buffer {
   return bytes;
 }
 
-function counted(text: string): Buffer {
+function lengthPrefixed(text: string): Buffer {
   return Buffer.concat([u32(Buffer.byteLength(text)), Buffer.from(text)]);
 }
 
@@ -51,7 +51,7 @@ function request(command: number, cookie: number, { offset, length }: Range): Bu
 }
 
 /** Joins ranges that are less than `gap` bytes apart. */
-function joined(ranges: readonly Range[], gap: number): Range[] {
+function joinRanges(ranges: readonly Range[], gap: number): Range[] {
   const found: Range[] = [];
   for (const range of ranges) append(found, range, gap);
   return found;
@@ -80,29 +80,29 @@ export class NbdClient implements AsyncDisposable {
   static async open(socket: ProcessSocket, name: string, bitmap?: string): Promise<NbdClient> {
     const client = new NbdClient(await connectOwned(socket));
     await client.#inTurn(async () => {
-      await client.#take(18);
+      await client.#readBytes(18);
       client.#socket.write(u32(FIXED_NEWSTYLE_WITHOUT_ZEROES));
       if (bitmap !== undefined) {
         await client.#option(OPTION.structuredReplies);
-        const context = counted(`qemu:dirty-bitmap:${bitmap}`);
-        const replies = await client.#option(OPTION.setContext, counted(name), u32(1), context);
+        const context = lengthPrefixed(`qemu:dirty-bitmap:${bitmap}`);
+        const replies = await client.#option(OPTION.setContext, lengthPrefixed(name), u32(1), context);
         if (!replies.includes(OPTION_REPLY.context)) throw new Error(`QEMU does not export the bitmap ${bitmap}`);
       }
-      await client.#option(OPTION.go, counted(name), Buffer.alloc(2));
+      await client.#option(OPTION.go, lengthPrefixed(name), Buffer.alloc(2));
     });
     return client;
   }
 
-  /** Reads ranges into `bytes`, one behind the other. */
+  /** Reads the ranges into `bytes`, back to back. */
   read(ranges: readonly Range[], bytes: Uint8Array): Promise<void> {
     return this.#inTurn(async () => {
-      const places = new Map<number, Uint8Array>();
+      const pendingBuffers = new Map<number, Uint8Array>();
       const requests: Buffer[] = [];
       let at = 0;
-      for (const range of joined(ranges, 1)) {
+      for (const range of joinRanges(ranges, 1)) {
         for (let done = 0; done < range.length; ) {
           const length = Math.min(UNIT_BYTES - ((range.offset + done) % UNIT_BYTES), range.length - done);
-          places.set(requests.length, bytes.subarray(at, at + length));
+          pendingBuffers.set(requests.length, bytes.subarray(at, at + length));
           requests.push(request(COMMAND.read, requests.length, { offset: range.offset + done, length }));
           at += length;
           done += length;
@@ -110,19 +110,22 @@ export class NbdClient implements AsyncDisposable {
       }
       if (at > bytes.length) throw new Error('the buffer is smaller than its ranges');
       this.#socket.write(Buffer.concat(requests));
-      while (places.size > 0) {
-        const header = await this.#take(16);
-        const place = places.get(header.readUInt32BE(12));
+      while (pendingBuffers.size > 0) {
+        const header = await this.#readBytes(16);
+        const place = pendingBuffers.get(header.readUInt32BE(12));
         if (header.readUInt32BE(0) !== MAGIC.simpleReply || place === undefined)
           throw new Error('QEMU sent an unexpected answer');
         if (header.readUInt32BE(4) !== 0) throw new Error(`QEMU cannot read it (error ${header.readUInt32BE(4)})`);
-        places.delete(header.readUInt32BE(12));
+        pendingBuffers.delete(header.readUInt32BE(12));
         await this.#fill(place);
       }
     });
   }
 
-  /** The dirty ranges among the first `bytes`. Very many of them are joined, with the clean bytes in between. */
+  /**
+   * Returns the dirty ranges among the first `bytes`. Above `RANGES_MAX`, nearby ranges are merged, and then include
+   * clean bytes.
+   */
   dirtyRanges(bytes: number): Promise<Range[]> {
     return this.#inTurn(async () => {
       let ranges: Range[] = [];
@@ -137,7 +140,7 @@ export class NbdClient implements AsyncDisposable {
         }
         while (ranges.length > RANGES_MAX) {
           gap = Math.max(16_384, 2 * gap);
-          ranges = joined(ranges, gap);
+          ranges = joinRanges(ranges, gap);
         }
       }
       return ranges;
@@ -151,12 +154,12 @@ export class NbdClient implements AsyncDisposable {
   /** The extents at the start of a range: four bytes of length and four of flags each. There is at least one. */
   async #status(range: Range): Promise<Buffer> {
     this.#socket.write(request(COMMAND.blockStatus, 0, range));
-    const header = await this.#take(20);
+    const header = await this.#readBytes(20);
     const isStatus =
       header.readUInt32BE(0) === MAGIC.chunk &&
       header.readUInt16BE(4) === CHUNK.isLast &&
       header.readUInt16BE(6) === CHUNK.blockStatus;
-    const extents = isStatus ? (await this.#take(header.readUInt32BE(16))).subarray(4) : Buffer.alloc(0);
+    const extents = isStatus ? (await this.#readBytes(header.readUInt32BE(16))).subarray(4) : Buffer.alloc(0);
     if (extents.length === 0 || extents.length % 8 !== 0) throw new Error('QEMU cannot read its bitmap');
     return extents;
   }
@@ -167,9 +170,9 @@ export class NbdClient implements AsyncDisposable {
     this.#socket.write(Buffer.concat([Buffer.from(MAGIC.option), u32(option), u32(data.length), data]));
     const types: number[] = [];
     while (types.length < 16) {
-      const header = await this.#take(20);
+      const header = await this.#readBytes(20);
       const type = header.readUInt32BE(12);
-      await this.#take(header.readUInt32BE(16));
+      await this.#readBytes(header.readUInt32BE(16));
       if (type === OPTION_REPLY.ack) return types;
       if (type >= OPTION_REPLY.firstError) break;
       types.push(type);
@@ -177,7 +180,7 @@ export class NbdClient implements AsyncDisposable {
     throw new Error('QEMU does not export it');
   }
 
-  async #take(length: number): Promise<Buffer> {
+  async #readBytes(length: number): Promise<Buffer> {
     if (length > REPLY_BYTES_MAX) throw new Error('QEMU sent an answer that is too long');
     const bytes = Buffer.allocUnsafe(length);
     await this.#fill(bytes);
@@ -197,6 +200,7 @@ export class NbdClient implements AsyncDisposable {
     }
   }
 
+  /** Runs `work` after all earlier calls have ended, with a timeout for silence. A failure closes the connection. */
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
     const run = async (): Promise<T> => {
       if (this.#socket.destroyed) throw new Error('the connection to QEMU has ended');

@@ -1,4 +1,8 @@
-/** Gives snapshots and growth access to the guests of a host, while nothing starts or stops them. */
+/**
+ * Gives snapshots and volume growth access to the running guests of a host, and blocks starts and stops of the VM
+ * meanwhile. A note is an empty file in the VM's directory. It records that n3xd has paused or frozen the guest, or is
+ * copying its volumes.
+ */
 
 import { describeError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
@@ -26,7 +30,9 @@ export interface RunningGuest {
   readonly name: string;
   readonly pid: number;
   readonly hypervisor: string;
-  /** Leaves or removes a note for the next n3xd, in case this one is killed together with its guard. */
+  /**
+   * Writes (`isSo`) or removes a note. The next n3xd reads it if this daemon is killed together with its undo guard.
+   */
   note(what: Held, isSo: boolean): Promise<void>;
 }
 
@@ -41,7 +47,7 @@ export interface Guests {
 
 /** The guests in a state directory. */
 export class RunningGuests implements Guests {
-  /** Starts and stops of VMs take their turn here. Builds do not: they may take an hour. */
+  /** Serialises the starts and stops of each VM. Builds do not queue here: they may take an hour. */
   readonly turns = new KeyedQueue();
   readonly #layout: Layout;
   readonly #supervisorOf: (marker: Marker) => Inspector;
@@ -66,14 +72,16 @@ export class RunningGuests implements Guests {
     });
   }
 
-  /** Undoes what the notes of an earlier n3xd name. Never rejects. */
+  /**
+   * Resumes and thaws the guests that an earlier n3xd has left paused or frozen, according to its notes. Never rejects.
+   */
   async recover(
     undo: Readonly<Record<Exclude<Held, 'copying'>, (guest: RunningGuest) => Promise<void>>>,
     journal: JournalPort,
   ): Promise<void> {
     const failed = (error: unknown) => journal.log('warn', 'microvm.notResumed', { error: describeError(error) });
     const recoverOne = async (name: string): Promise<void> => {
-      // A paused guest cannot thaw.
+      // Resume first, because a paused guest cannot thaw.
       for (const what of ['paused', 'frozen'] as const) {
         if (!(await this.#layout.has(name, noteFile(what)))) continue;
         await this.hold(name, async (guest) => {

@@ -1,11 +1,13 @@
-/** A process that undoes a pause or a freeze when n3xd dies or hangs. See undo.sh. */
+/**
+ * The undo guard: a separate process that undoes a pause or a freeze of a guest when n3xd dies or hangs. See undo.sh.
+ */
 import { execSharing, signalGroup } from '../../base/exec.ts';
 import { inlineScript } from '../../base/inline-script.ts';
 import type { LineSocket } from '../qmp/line-socket.ts';
 
 const SCRIPT = inlineScript(new URL('./undo.sh', import.meta.url));
 
-/** A request that undoes something, and a text in its answer. */
+/** A request that undoes a pause or a freeze, and a string by which its answer is recognised. */
 export interface Undo {
   readonly request: string;
   readonly answer: string;
@@ -13,9 +15,9 @@ export interface Undo {
 
 /** A running guard. */
 export interface Guard {
-  /** Whether it surely has not sent its request. */
+  /** True if the guard has certainly not sent its request yet. */
   isWaiting(): boolean;
-  /** Ends it. Unless `isUndone`, it sends its request first. */
+  /** Ends the guard. Unless `isUndone`, it sends its request first. */
   end(isUndone: boolean): void;
 }
 

@@ -1,32 +1,35 @@
-/** Reads the model, the firmware and the network cards of a machine. `root` has `sys` and `proc`. */
+/**
+ * Reads the model, the firmware and the network cards of a machine. `root` is the directory that contains `sys` and
+ * `proc`.
+ */
 
 import { join } from 'node:path';
 import { HARDWARE_PARTS_MAX, type HostHardware, hostHardwareSchema } from '@n3x/core/model/host/hardware';
 import { readFile } from '../../base/disk.ts';
 import type { Exec } from '../../base/exec.ts';
 import { exists, namesIn } from '../../base/files.ts';
-import { hardwareWord, readDisks } from './disks.ts';
+import { cleanHardwareText, readDisks } from './disks.ts';
 
 /** The identity of the kernel's software watchdog. */
 export const SOFTDOG = 'Software Watchdog';
 
 /** Four bytes of attributes, then 1 if it is on (the kernel's efivarfs, and UEFI 2.10, section 3.3). */
 const SECURE_BOOT = 'sys/firmware/efi/efivars/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c';
-/** What makers of boards leave in the fields that they do not fill. */
+/** Placeholders that board makers leave in unused DMI fields. */
 const UNFILLED = /^(?:default string|to be filled.*|system (?:product name|manufacturer))$/i;
 
-/** All hardware but the disks. */
+/** Reads all hardware except the disks. */
 export async function readBoard(root: string): Promise<Omit<HostHardware, 'disks'>> {
-  // Each of these files may be missing or unreadable, and then says nothing.
+  // A missing or unreadable file counts as empty.
   const raw = (...path: string[]) => readFile(join(root, ...path), 'latin1').catch(() => '');
-  const read = async (...path: string[]) => hardwareWord(await raw(...path)).replace(UNFILLED, '');
+  const read = async (...path: string[]) => cleanHardwareText(await raw(...path)).replace(UNFILLED, '');
   const dmi = (name: string) => read('sys/class/dmi/id', name);
   const tree = await read('sys/firmware/devicetree/base/model');
   const macs = new Set<string>();
   for (const name of await namesIn(join(root, 'sys/class/net'))) {
     const card = join('sys/class/net', name);
     if (!(await exists(join(root, card, 'device')))) continue;
-    // The cards of a bond all have one address.
+    // All cards of a bond show the same MAC, so prefer the permanent one.
     const mac = (await read(card, 'bonding_slave/perm_hwaddr')) || (await read(card, 'address'));
     if (mac.length === 17) macs.add(mac);
   }
@@ -36,8 +39,9 @@ export async function readBoard(root: string): Promise<Omit<HostHardware, 'disks
   );
   return {
     model:
-      tree || hardwareWord(`${await dmi('sys_vendor')} ${(await dmi('product_name')) || (await dmi('board_name'))}`),
-    cpu: hardwareWord(/^model name\s*:(.*)$/m.exec(await raw('proc/cpuinfo'))?.[1] ?? ''),
+      tree ||
+      cleanHardwareText(`${await dmi('sys_vendor')} ${(await dmi('product_name')) || (await dmi('board_name'))}`),
+    cpu: cleanHardwareText(/^model name\s*:(.*)$/m.exec(await raw('proc/cpuinfo'))?.[1] ?? ''),
     firmware: (await exists(join(root, 'sys/firmware/efi'))) ? 'uefi' : tree === '' ? 'bios' : 'other',
     secureBoot: (await raw(SECURE_BOOT)).charCodeAt(4) === 1,
     watchdog: watchdogs.find((identity) => identity !== SOFTDOG) ?? '',
@@ -45,7 +49,9 @@ export async function readBoard(root: string): Promise<Omit<HostHardware, 'disks
   };
 }
 
-/** The hardware of a member. It has no disks where lsblk fails. Rejects if that gives no answer. */
+/**
+ * Reads the hardware of this host. The list of disks is empty if lsblk fails. Rejects if lsblk gives no answer in time.
+ */
 export async function readHostHardware(root: string, run: Exec): Promise<HostHardware | undefined> {
   let hasAnswered = false;
   const noting: Exec = async (argv, options) => {

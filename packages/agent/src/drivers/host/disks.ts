@@ -7,31 +7,31 @@ import { withDeadline } from '../../base/waiting.ts';
 
 const LIST_MS = 10_000;
 const COLUMNS = 'KNAME,TYPE,SIZE,SERIAL,MODEL,PTUUID,UUID,FSTYPE,LABEL,PARTLABEL,MOUNTPOINT';
-/** Disks that are no hardware, and the boot areas of an eMMC, which repeat its serial number. */
+/** Virtual disks, and the boot areas of an eMMC, which repeat its serial number. */
 const VIRTUAL = /^(?:zd|zram|ram|drbd|rbd|nbd|fd)\d|^mmcblk\d+(?:boot|rpmb)/;
 
-const word = z
+const optionalText = z
   .string()
   .nullish()
   .transform((text) => text ?? '');
 const deviceSchema = z.object({
-  kname: word,
-  type: word,
-  serial: word,
-  model: word,
-  ptuuid: word,
-  uuid: word,
-  fstype: word,
-  label: word,
-  partlabel: word,
-  mountpoint: word,
+  kname: optionalText,
+  type: optionalText,
+  serial: optionalText,
+  model: optionalText,
+  ptuuid: optionalText,
+  uuid: optionalText,
+  fstype: optionalText,
+  label: optionalText,
+  partlabel: optionalText,
+  mountpoint: optionalText,
   size: z.coerce.number(),
   children: z.array(z.unknown()).default([]),
 });
 type BlockDevice = z.infer<typeof deviceSchema>;
 
-/** A text of the hardware, as the cluster takes it. */
-export function hardwareWord(text: string): string {
+/** Sanitises a string that hardware reports, so that the cluster accepts it: at most 96 printable ASCII characters. */
+export function cleanHardwareText(text: string): string {
   return text
     .replaceAll('\0', '')
     .trim()
@@ -44,7 +44,7 @@ function withChildren(device: BlockDevice): BlockDevice[] {
 }
 
 async function output(run: Exec, argv: readonly [string, ...string[]], timeoutMs: number): Promise<string> {
-  // A program that waits for a dead disk cannot be killed.
+  // A program that waits for a dead disk cannot be killed, so there is a second deadline.
   const result = await withDeadline(
     run(argv, { timeoutMs, env: toolEnvironment() }),
     2 * timeoutMs,
@@ -55,6 +55,7 @@ async function output(run: Exec, argv: readonly [string, ...string[]], timeoutMs
   return result.stdout;
 }
 
+/** Returns the storage groups that a device belongs to, such as a ZFS pool, a RAID or an LVM volume group. */
 async function poolsOf(run: Exec, { fstype, label, uuid, kname }: BlockDevice): Promise<string[]> {
   if (fstype === 'zfs_member') return [`zfs:${label}`];
   if (fstype === 'btrfs' || fstype === 'bcachefs') return [`${fstype}:${uuid}`];
@@ -71,7 +72,7 @@ async function poolsOf(run: Exec, { fstype, label, uuid, kname }: BlockDevice): 
   return group.trim() === '' ? [] : [`lvm:${group.trim()}`];
 }
 
-/** All disks. Only an installer needs their pools, which take longer. Rejects when a program fails. */
+/** Lists all physical disks. Only an installer needs `withPools`, which takes longer. Rejects when a program fails. */
 export async function readDisks(run: Exec, withPools: boolean): Promise<BareDisk[]> {
   const text = await output(run, ['lsblk', '--json', '--bytes', '--tree=KNAME', `--output=${COLUMNS}`], LIST_MS);
   const { blockdevices } = z
@@ -84,12 +85,12 @@ export async function readDisks(run: Exec, withPools: boolean): Promise<BareDisk
     const pools = withPools ? (await Promise.all(parts.map((one) => poolsOf(run, one)))).flat() : [];
     disks.push({
       name: disk.kname,
-      serial: hardwareWord(disk.serial),
-      model: hardwareWord(disk.model),
+      serial: cleanHardwareText(disk.serial),
+      model: cleanHardwareText(disk.model),
       sizeMib: Math.floor(disk.size / 1_048_576),
-      uuid: hardwareWord(disk.ptuuid || disk.uuid),
-      labels: [...new Set(parts.flatMap(({ partlabel }) => hardwareWord(partlabel) || []))],
-      pools: [...new Set(pools.map(hardwareWord))],
+      uuid: cleanHardwareText(disk.ptuuid || disk.uuid),
+      labels: [...new Set(parts.flatMap(({ partlabel }) => cleanHardwareText(partlabel) || []))],
+      pools: [...new Set(pools.map(cleanHardwareText))],
       isMounted: parts.some(({ mountpoint }) => mountpoint !== ''),
     });
   }

@@ -6,8 +6,8 @@ import { childEnvironment, type Exec, exec } from '../../base/exec.ts';
 import { type NixOptions, nixConfig } from '../../nix/nix-calls.ts';
 
 /**
- * The features of a host of `system`. NixOS adds `boot.binfmt.emulatedSystems` to Nix's `extra-platforms`. Rejects if Nix
- * gives no answer.
+ * Returns `[EMULATES]` if Nix on this host of `system` can build for the emulated system, and otherwise nothing. NixOS
+ * adds `boot.binfmt.emulatedSystems` to Nix's `extra-platforms`. Rejects if Nix gives no answer.
  */
 export async function emulationFeatures(
   system: NixSystem,

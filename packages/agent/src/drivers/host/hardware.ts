@@ -16,9 +16,9 @@ export interface Hardware {
   readonly serial: string | null;
   readonly group: number | null;
   readonly driver: string | null;
-  /** Its real directory in sysfs. All that is attached to it lies in there. */
+  /** Its real directory in sysfs. All devices that are attached to it lie below that. */
   readonly path: string;
-  /** The file through which QEMU gets it. */
+  /** The device file that QEMU opens to use it. */
   readonly node: string;
 }
 
@@ -43,13 +43,13 @@ const CLASSES: Readonly<Record<string, string>> = {
 const PCI_BRIDGE = '0604';
 const USB_HUB = '09';
 
-/** An attribute. Empty if it is missing, or if its device has just been unplugged. */
-export async function attribute(...path: string[]): Promise<string> {
+/** Reads a sysfs attribute. Returns an empty string if it is missing, or if its device has just been unplugged. */
+export async function readAttribute(...path: string[]): Promise<string> {
   return ((await unlessMissing(readFile(join(...path), 'utf8'), 'ENODEV')) ?? '').trim();
 }
 
 /** The last part of a link's target. */
-export async function linked(...path: string[]): Promise<string | null> {
+export async function linkTargetName(...path: string[]): Promise<string | null> {
   const target = await unlessMissing(readlink(join(...path)));
   return target === undefined ? null : basename(target);
 }
@@ -64,15 +64,18 @@ export async function entriesOf(directory: string, names = /./): Promise<[name: 
   return found;
 }
 
-/** All PCI functions but bridges, which stay with the host. `root` has `sys` and `dev`. */
+/**
+ * Lists all PCI functions except bridges, which stay with the host. `root` is the directory that contains `sys` and
+ * `dev`.
+ */
 export async function readPci(root: string): Promise<Hardware[]> {
   const found: Hardware[] = [];
-  // Longer domains lie behind Intel's VMD, and go only with that controller.
+  // Skip longer PCI domains. They lie behind Intel's VMD, and can only be passed through together with that controller.
   for (const [address, path] of await entriesOf(join(root, 'sys/bus/pci/devices'), /^\w{4}:/)) {
-    const hex = async (name: string) => (await attribute(path, name)).slice(2, 6);
+    const hex = async (name: string) => (await readAttribute(path, name)).slice(2, 6);
     const [vendor, product, code] = await Promise.all([hex('vendor'), hex('device'), hex('class')]);
     if (code === PCI_BRIDGE) continue;
-    const [group, driver] = await Promise.all([linked(path, 'iommu_group'), linked(path, 'driver')]);
+    const [group, driver] = await Promise.all([linkTargetName(path, 'iommu_group'), linkTargetName(path, 'driver')]);
     const description =
       `${VENDORS[vendor] ?? ''} ${CLASSES[code] ?? CLASSES[code.slice(0, 2)] ?? `device of class ${code}`}`.trim();
     found.push({
@@ -102,7 +105,7 @@ export async function readUsb(root: string): Promise<Hardware[]> {
   for (const [address, path] of await entriesOf(join(root, 'sys/bus/usb/devices'), /^\d+-[\d.]+$/)) {
     const names = ['idVendor', 'idProduct', 'bDeviceClass', 'serial', 'busnum', 'devnum', 'manufacturer', 'product'];
     const [vendor, product, code = '', serial, bus, number, ...words] = await Promise.all(
-      names.map((name) => attribute(path, name)),
+      names.map((name) => readAttribute(path, name)),
     );
     if (code === USB_HUB || !bus || !number) continue;
     const [first] = await interfacesOf(path);
@@ -115,7 +118,7 @@ export async function readUsb(root: string): Promise<Hardware[]> {
       group: null,
       path,
       serial: serialSchema.safeParse(serial).data ?? null,
-      driver: first === undefined ? null : await linked(path, first, 'driver'),
+      driver: first === undefined ? null : await linkTargetName(path, first, 'driver'),
       node: join(root, 'dev/bus/usb', bus.padStart(3, '0'), number.padStart(3, '0')),
     });
   }

@@ -1,6 +1,7 @@
 /**
- * The facts for which n3xd must run a program, or wait for a kernel module. It first asks when the host boots and is
- * busiest. So only an answer is kept: a probe without one is repeated.
+ * Probes the host facts for which n3xd must run a program, or wait for a kernel module. The first probes run while the
+ * host boots and is busiest, so they may get no answer. Such a probe is reported as a "doubt" and repeated. Only
+ * answers are cached.
  */
 
 import { type BackoffLimits, backoffDelay } from '@n3x/core/base/backoff';
@@ -18,9 +19,12 @@ import { type KvmProbeOptions, type KvmResult, PROBE_MS, probeKvm } from './kvm.
 import { askProcessor, readProcessor } from './processor.ts';
 import { findQemu, type HostQemu } from './qemu.ts';
 
-/** VMs wait for this many tries, and the test of KVM gets more time with each. A host whose KVM is broken then emulates. */
+/**
+ * VM starts wait for this many tries, and the KVM test gets more time with each. After that, a host whose KVM is broken
+ * uses emulation.
+ */
 const PATIENT_TRIES = 3;
-/** A guest that hangs keeps a core busy, so its test becomes rare. */
+/** A hanging test guest keeps a core busy, so retries back off to 15 minutes. */
 const DOUBT_BACKOFF: BackoffLimits = [1000, 900_000];
 const VSOCK = '/dev/vhost-vsock';
 
@@ -36,7 +40,10 @@ export interface ProbeOptions {
 
 type Probed = Pick<HostFacts, 'features' | 'qemu' | 'processor' | 'hardware' | 'vsock' | 'doubt'>;
 
-/** Returns the answer of a probe. Without one it adds a line to `doubts`, and asks again at the next call. */
+/**
+ * Creates a cache for one probe. The returned function gives the cached answer, or runs the probe. If the probe fails,
+ * it adds the error to `doubts`, and tries again at the next call.
+ */
 function untilAnswered<T>(): (doubts: string[], probe: () => Promise<T>) => Promise<T | undefined> {
   let kept: { readonly answer: T } | undefined;
   return async (doubts, probe) => {
@@ -55,14 +62,14 @@ async function hasVsock(runnerGid: number | undefined): Promise<boolean> {
     const { gid, mode } = await stat(VSOCK);
     return runnerGid === undefined || (mode & (gid === runnerGid ? constants.S_IWGRP : constants.S_IWOTH)) !== 0;
   } catch {
-    // It is missing or closed.
+    // The device is missing or not accessible.
     return false;
   }
 }
 
 /** The probes of one daemon. */
 export class HostProbes {
-  /** For the driver. These change together with the facts. */
+  /** The driver reads `kvm` and `qemu`. They change together with the facts. */
   kvm = false;
   qemu: HostQemu | undefined;
   readonly #options: ProbeOptions;
@@ -74,7 +81,7 @@ export class HostProbes {
   #tested: KvmResult | undefined;
   #found: Probed = { features: [] };
   #polls = 0;
-  /** Looks in a row that have left a doubt. */
+  /** Number of consecutive rounds in which a probe got no answer. */
   #failures = 0;
 
   private constructor(options: ProbeOptions) {
@@ -88,12 +95,12 @@ export class HostProbes {
     return probes;
   }
 
-  /** The other facts of the host, with the results of the probes so far. */
+  /** Returns `facts` with the results of the probes so far. */
   addTo(facts: HostFacts): HostFacts {
     return { ...facts, ...this.#found, features: [...new Set([...this.#found.features, ...facts.features])] };
   }
 
-  /** Repeats the open probes until `signal` ends that. */
+  /** Repeats the unanswered probes until `signal` aborts. */
   watch(signal: AbortSignal, onChange: () => void): void {
     const watcher = new Watcher({
       inspect: () => this.#inspect(),
@@ -133,7 +140,8 @@ export class HostProbes {
     const qemu = await this.#askQemu(doubts, () => findQemu(run));
     const plain = await readProcessor(kvm);
     const asked = plain && qemu && (await this.#askProcessor(doubts, () => askProcessor(plain, qemu.qemu, run)));
-    // A guest keeps its CPU for life. The other facts make no difference to it.
+    // Only doubts about KVM, QEMU and the processor delay VM starts, because a guest keeps its CPU model for life. The
+    // facts below do not affect that.
     const holdsStarts = doubts.length > 0 && this.#failures + 1 < PATIENT_TRIES;
     const emulation = await this.#askEmulation(doubts, () => emulationFeatures(nixSystem(), nix, run));
     const hardware = await this.#askHardware(doubts, () => readHostHardware('/', run));

@@ -7,7 +7,7 @@ import { exists } from '../../base/files.ts';
 const CALL_TIMEOUT_MS = 1_000;
 const ORDER_TIMEOUT_MS = 10_000;
 
-/** Whether systemd, if it is the init, is shutting the host down. When in doubt, no. */
+/** Whether systemd is shutting the host down. False if systemd is not the init system, or if in doubt. */
 export async function isShuttingDown(
   run: Exec = exec,
   booted: () => Promise<boolean> = () => exists('/run/systemd/system'),
@@ -20,9 +20,9 @@ export async function isShuttingDown(
 /** The verb of `systemctl` that ends a boot. */
 export type PowerAction = 'reboot' | 'poweroff';
 
-/** The power of this host, during one run of n3xd. */
+/** Reboots this host or powers it off. One instance lasts for one run of n3xd. */
 export class HostPower {
-  /** Why n3xd cannot end this boot, to follow the name of the host. */
+  /** Why n3xd cannot reboot the host or power it off. In a message, the text follows the name of the host. */
   readonly problem: string | undefined;
   /** Id of this boot. */
   readonly bootId = bootId;
@@ -41,7 +41,10 @@ export class HostPower {
       : 'does not run n3xd as a service of systemd: reboot it or power it off by hand';
   }
 
-  /** Gives systemd the order. False if it has this order already. Rejects with an `N3xError` about host `name`. */
+  /**
+   * Asks systemd to reboot or power off. Returns false if this n3xd has already asked for the same. Rejects with an
+   * `N3xError` about host `name`.
+   */
   async order(action: PowerAction, name: string): Promise<boolean> {
     const refusal = (why: string) => new N3xError('N3X_REFUSED', `host ${name} ${why}`, { details: { name } });
     if (this.problem !== undefined) throw refusal(this.problem);

@@ -1,4 +1,7 @@
-/** What a host and its pools offer for the disks and network cards of guests. Each reason is a text to follow "because". */
+/**
+ * Checks which I/O features a host and its pools offer for the disks and network cards of guests: direct I/O, io_uring,
+ * vhost-net and the bridge helper. Each returned reason follows "because" in a message.
+ */
 import { Readable } from 'node:stream';
 import { BRIDGE_HELPER } from '@n3x/core/guest/interfaces';
 import type { VolumeSupport } from '@n3x/core/runner/io-arguments';
@@ -16,7 +19,10 @@ const SET_UID = 0o4000;
 /** Where Debian, Arch and Fedora have the helper. */
 const OTHER_HELPERS = ['/usr/lib/qemu/qemu-bridge-helper', '/usr/libexec/qemu-bridge-helper'];
 
-/** A guest may change a page while it is written directly. Its checksum is then wrong, and the block unreadable. */
+/**
+ * Returns why direct I/O is unsafe on a file system with checksums, if it is. A guest may change a page while it is
+ * being written. The checksum is then wrong, and the block unreadable.
+ */
 async function whyChecksummed(path: string, fileSystem: number): Promise<string | undefined> {
   if (fileSystem === ZFS) return 'it could cause checksum errors in ZFS: use a pool of type zfs';
   if (fileSystem !== BTRFS) return undefined;
@@ -26,7 +32,7 @@ async function whyChecksummed(path: string, fileSystem: number): Promise<string 
     : 'an image on btrfs lacks NOCOW: restore the VM from a backup to get an image with NOCOW';
 }
 
-/** What the image at `path` allows. Rejects with a system error. */
+/** Checks whether the image at `path` supports direct I/O and io_uring. Rejects with a system error. */
 export async function imageSupport(
   path: string,
 ): Promise<Pick<VolumeSupport, 'whyNoDirectIo' | 'whyNoIoUring'> & { readonly isDevice?: true }> {
@@ -41,7 +47,10 @@ export async function imageSupport(
   };
 }
 
-/** The programs that have passed the trial. A failure is not kept, because the host may only have been busy. */
+/**
+ * The QEMU binaries that have passed the io_uring test. A failure is not cached, because the host may only have been
+ * busy.
+ */
 const withIoUring = new Set<string>();
 
 /** Why guests cannot use io_uring. Without `qemu`, only the kernel's setting counts. */
@@ -62,15 +71,15 @@ export async function whyNoIoUring(qemu: string | undefined): Promise<string | u
 
 /** Why the VMs' user cannot use vhost-net. Opening the device loads its module. */
 export async function whyNoVhostNet(owner: Owner | undefined, device = '/dev/vhost-net'): Promise<string | undefined> {
-  const isClosed = `the user of VMs may not open ${device}: give it the group kvm and the mode 0660`;
+  const deniedReason = `the user of VMs may not open ${device}: give it the group kvm and the mode 0660`;
   await using file = await open(device, 'r+').catch(() => undefined);
   if (file === undefined) {
     const isDenied = process.getuid?.() !== 0 && (await exists(device));
-    return isDenied ? isClosed : `the host has no ${device}: load the module vhost_net`;
+    return isDenied ? deniedReason : `the host has no ${device}: load the module vhost_net`;
   }
   const { mode, uid, gid } = await file.stat();
   const needed = uid === owner?.uid ? 0o600 : gid === owner?.gid ? 0o060 : 0o006;
-  return owner === undefined || (mode & needed) === needed ? undefined : isClosed;
+  return owner === undefined || (mode & needed) === needed ? undefined : deniedReason;
 }
 
 /** The helper that connects QEMU to bridges, if the host has it and it runs as root. */

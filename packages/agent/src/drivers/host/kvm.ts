@@ -25,12 +25,12 @@ export interface KvmResult {
   readonly lacksQemu?: true;
 }
 
-/** The result of one trial. `lasting` if it holds until the next boot of the machine. */
+/** The result of one test. `lasting` means that it holds until the next boot of the machine. */
 interface Trial extends KvmResult {
   readonly lasting: boolean;
 }
 
-/** How to find out. */
+/** Options of {@link probeKvm}. */
 export interface KvmProbeOptions {
   /** File that keeps a success until the host reboots. */
   readonly cacheFile?: string;
@@ -51,7 +51,7 @@ export const PROBE_MS = 8000;
 /** Exit code of `timeout` when there is no such program. */
 const NOT_FOUND = 127;
 /** The first output of a Linux kernel. */
-const KERNEL_SPEAKS = 'Linux version';
+const KERNEL_BANNER = 'Linux version';
 
 const cacheSchema = z.object({ bootId: z.string(), works: z.literal(true), reason: z.string() });
 
@@ -82,13 +82,13 @@ async function tryGuest(options: KvmProbeOptions): Promise<Trial> {
   } catch {
     return { works: false, lasting: false, reason: `${device} is missing, or n3xd may not open it` };
   }
-  const believed = (why: string): Trial => ({
+  const assumeWorks = (why: string): Trial => ({
     works: true,
     lasting: false,
     reason: `${device} exists; not tested: ${why}`,
   });
   const kernel = options.kernel ?? (await findKernel());
-  if (kernel === undefined) return believed('no kernel image found');
+  if (kernel === undefined) return assumeWorks('no kernel image found');
   const abort = new AbortController();
   let printed = '';
   const patienceMs = options.patienceMs ?? PROBE_MS;
@@ -100,7 +100,7 @@ async function tryGuest(options: KvmProbeOptions): Promise<Trial> {
       signal: AbortSignal.any([abort.signal, options.signal ?? abort.signal]),
       onOutput: (chunk, stream) => {
         if (stream === 'stdout') printed += Buffer.from(chunk).toString('latin1');
-        if (printed.includes(KERNEL_SPEAKS)) abort.abort();
+        if (printed.includes(KERNEL_BANNER)) abort.abort();
       },
     });
   let result = await start(QEMU);
@@ -108,9 +108,9 @@ async function tryGuest(options: KvmProbeOptions): Promise<Trial> {
     const other = options.stateDir === undefined ? undefined : await findRunnersQemu(options.stateDir);
     if (other !== undefined) result = await start(other);
   }
-  if (printed.includes(KERNEL_SPEAKS)) return { works: true, lasting: true, reason: 'a guest ran' };
-  if (result.code === NOT_FOUND) return { ...believed('no QEMU found'), lacksQemu: true };
-  if (result.spawnError !== undefined) return believed(`no way to start QEMU (${result.spawnError})`);
+  if (printed.includes(KERNEL_BANNER)) return { works: true, lasting: true, reason: 'a guest ran' };
+  if (result.code === NOT_FOUND) return { ...assumeWorks('no QEMU found'), lacksQemu: true };
+  if (result.spawnError !== undefined) return assumeWorks(`no way to start QEMU (${result.spawnError})`);
   if (result.timedOut) return { works: false, lasting: false, isDoubtful: true, reason: `a guest on ${device} hangs` };
   // Perhaps another program uses the processor's extensions, or memory is short. Try again next time.
   return {

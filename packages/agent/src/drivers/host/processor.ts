@@ -1,4 +1,7 @@
-/** What the processor of this host can give a guest (qemu-cpu-models(7), and `query-cpu-definitions` in qemu-qmp-ref(7)). */
+/**
+ * Finds the CPU models and features that this host can offer a guest (qemu-cpu-models(7), and `query-cpu-definitions`
+ * in qemu-qmp-ref(7)).
+ */
 
 import { parseJson } from '@n3x/core/base/json';
 import { EMULATED, type Processor, processorSchema } from '@n3x/core/model/move/live';
@@ -7,7 +10,10 @@ import { z } from 'zod';
 import { readFile } from '../../base/disk.ts';
 import { type Exec, exec } from '../../base/exec.ts';
 
-/** The best first. Hosts must agree on the order. Each name has a version, so that no other QEMU changes its meaning. */
+/**
+ * CPU models by vendor, the best first. Hosts must agree on the order. Each name has a version, so that it means the
+ * same in every QEMU.
+ */
 const MODELS: Readonly<Record<string, readonly string[]>> = {
   GenuineIntel: [
     ...['Icelake-Server-v2', 'Cascadelake-Server-v3', 'Skylake-Server-v3', 'Skylake-Client-v3', 'Broadwell-v4'],
@@ -26,12 +32,13 @@ const REQUESTS = [
   {
     id: 'hyperV',
     execute: 'query-cpu-model-expansion',
-    // That property turns on all that both KVM and QEMU have. Without KVM, the request fails.
+    // `hv-passthrough` enables every Hyper-V enlightenment that both KVM and QEMU support. Without KVM, the request
+    // fails.
     arguments: { type: 'full', model: { name: 'host', props: { 'hv-passthrough': true } } },
   },
   { execute: 'quit' },
 ];
-/** QEMU drops the requests of a client whose input has ended, so that stays open for as long as QEMU reads it. */
+/** Keeps QEMU's stdin open until QEMU exits, because QEMU drops the requests of a client whose input has ended. */
 const SCRIPT = '{ echo "$2"; while echo; do sleep 0.1; done; } | "$0" -M none -accel "$1" -display none -qmp stdio';
 
 const answerSchema = z.object({ id: z.string(), return: z.unknown().optional() });
@@ -52,17 +59,17 @@ export async function askProcessor(plain: Processor, qemu: string, run: Exec = e
   const answers = new Map(lines.map((line) => [line.id, line.return]));
   const features = enabledIn(answers.get('features'));
   if (features.length === 0 || !answers.has('hyperV')) throw new Error('QEMU does not describe the processor');
-  const whole = modelsSchema
+  const usableModels = modelsSchema
     .parse(answers.get('models'))
     .filter((model) => model['unavailable-features']?.length === 0 && !['base', 'host', 'max'].includes(model.name))
     .map(({ name }) => name);
-  // That one is a number, and needs nothing of KVM.
+  // `hv-spinlocks` is always available: it is a number and not a flag, and needs no support from KVM.
   const hyperV = ['hv-spinlocks', ...enabledIn(answers.get('hyperV'))];
   return processorSchema.parse({
     id: plain.id,
-    models: (MODELS[plain.id.split('-')[0] ?? ''] ?? []).filter((model) => whole.includes(model)),
+    models: (MODELS[plain.id.split('-')[0] ?? ''] ?? []).filter((model) => usableModels.includes(model)),
     features: CPU_FEATURES.pack(features),
-    allModels: CPU_MODELS.pack(whole),
+    allModels: CPU_MODELS.pack(usableModels),
     ...(accelerator === 'kvm' && {
       flags: FLAGS.filter((flag) => features.includes(flag)),
       hyperV: ENLIGHTENMENTS.pack(ENLIGHTENMENTS.names.filter((flag) => hyperV.includes(flag))),
@@ -70,7 +77,7 @@ export async function askProcessor(plain: Processor, qemu: string, run: Exec = e
   });
 }
 
-/** What the kernel says. Undefined on other architectures than x86_64. */
+/** Reads the processor's id and flags from /proc/cpuinfo. Returns undefined on architectures other than x86_64. */
 export async function readProcessor(hasKvm: boolean): Promise<Processor | undefined> {
   if (process.arch !== 'x64') return undefined;
   if (!hasKvm) return { id: EMULATED, models: [] };

@@ -4,13 +4,16 @@ import { type QemuFacts, versionRank } from '@n3x/core/model/host/qemu';
 import { type Exec, exec } from '../../base/exec.ts';
 import { exists } from '../../base/files.ts';
 
-/** Code and first variables of OVMF with a flash of 4 MiB. The names are Debian's, and the NixOS module uses them too. */
+/**
+ * The code and the initial variables of OVMF with a flash of 4 MiB. The names are Debian's, and the NixOS module uses
+ * them too.
+ */
 const FIRMWARE_FILES = [
   ['uefi', 'OVMF_CODE_4M.fd', 'OVMF_VARS_4M.fd'],
   ['secure', 'OVMF_CODE_4M.secboot.fd', 'OVMF_VARS_4M.ms.fd'],
 ] as const;
 
-/** What a host has. */
+/** The QEMU, swtpm and firmware files that a host has. */
 export interface HostQemu {
   readonly facts: QemuFacts;
   readonly qemu: string;
@@ -18,7 +21,7 @@ export interface HostQemu {
   readonly firmwares: ReadonlyMap<string, { readonly firmware: string; readonly variables: string }>;
 }
 
-/** The first such file, relative to the directories of the daemon's PATH. */
+/** Resolves `name` against each directory of the daemon's PATH, and returns the first path that exists. */
 export async function onPath(name: string): Promise<string | undefined> {
   for (const directory of (process.env['PATH'] ?? '').split(':')) {
     if (directory !== '' && (await exists(join(directory, name)))) return join(directory, name);
@@ -37,7 +40,10 @@ export function machineVersions(help: string): Pick<QemuFacts, 'oldest' | 'newes
   return oldest && newest ? { oldest, newest, ...(deprecated && { deprecated }) } : undefined;
 }
 
-/** Undefined on a host that cannot run such VMs. Their runners need socat to shut a guest down. Rejects if QEMU is silent. */
+/**
+ * Finds the host's QEMU. Returns undefined if the host cannot run image-based VMs, whose runners also need socat to
+ * shut a guest down. Rejects if QEMU lists no machine types.
+ */
 export async function findQemu(run: Exec = exec): Promise<HostQemu | undefined> {
   const qemu = process.arch === 'x64' ? await onPath('qemu-system-x86_64') : undefined;
   if (qemu === undefined || (await onPath('socat')) === undefined) return undefined;

@@ -15,7 +15,10 @@ export interface MeasuredSpace extends FileSystemSpace {
   readonly device: number;
 }
 
-/** The directory of each place. Only on NixOS do the rollouts of n3x fill /boot. */
+/**
+ * Returns the directories to measure, each with its purpose ("place"). /boot counts only on NixOS, where the rollouts
+ * of n3x fill it.
+ */
 export async function spacePaths({ dataDir, microvm }: SpaceConfig, root: string): Promise<[SpacePlace, string][]> {
   const all: [SpacePlace, string][] = [
     ['store', join(root, 'nix/store')],
@@ -27,21 +30,24 @@ export async function spacePaths({ dataDir, microvm }: SpaceConfig, root: string
   return all.filter(([place]) => isNixos || place !== 'boot');
 }
 
-/** The directory, or the one in which it would be created. */
-export async function nearest(path: string): Promise<string> {
-  return (await exists(path)) ? path : await nearest(dirname(path));
+/** Returns `path` if it exists, and otherwise its nearest existing ancestor. */
+export async function nearestExisting(path: string): Promise<string> {
+  return (await exists(path)) ? path : await nearestExisting(dirname(path));
 }
 
-/** Measures the file system of a directory, which need not exist. It takes as long as a failing disk does. */
+/** Measures the file system of a directory, which need not exist. It has no timeout, so a failing disk can block it. */
 export async function measureSpace(directory: string, places: SpacePlace[]): Promise<MeasuredSpace> {
-  const path = await nearest(directory);
+  const path = await nearestExisting(directory);
   const { dev: device } = await stat(path);
   const { bsize, blocks, bavail, files, ffree } = await statfs(path);
   const bytes = { size: blocks * bsize, free: bavail * bsize };
   return { places, path, device, bytes, inodes: { size: files, free: ffree } };
 }
 
-/** Joins the measurements of each file system. Leaves out those that tell no size, as some of FUSE do. */
+/**
+ * Merges the measurements that belong to the same file system. Leaves out file systems that report no size, as some
+ * FUSE ones do.
+ */
 export function byFileSystem(all: readonly MeasuredSpace[]): MeasuredSpace[] {
   return [...Map.groupBy(all, ({ device }) => device).values()].flatMap((group) => {
     const [first] = group;

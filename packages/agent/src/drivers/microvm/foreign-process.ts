@@ -16,13 +16,13 @@ export interface ForeignProcess {
   readonly startTicks: string;
   /** Wall clock, ms; to within a second. */
   readonly startedAtMs: number;
-  /** The mark of its run, if n3x started it. */
+  /** The id of its run, from its environment, if n3x started it. */
   readonly runId?: string;
 }
 
 /**
- * The processes of a VM. They run in its state directory, and are a hypervisor or carry a mark of n3x. Helpers and
- * child processes are left out. The caller must refuse more than one.
+ * Finds the main processes of a VM. They run in its state directory, and are a hypervisor or have a run id of n3x in
+ * their environment. Helpers and child processes are left out. The caller must refuse more than one.
  */
 export async function findForeignProcesses(directory: string): Promise<ForeignProcess[]> {
   const real = await realpath(directory);
@@ -33,10 +33,10 @@ export async function findForeignProcesses(directory: string): Promise<ForeignPr
     const cwd = await unlessGone(readlink(`/proc/${pid}/cwd`));
     if (cwd !== real) continue;
     const variables = ((await unlessGone(readFile(`/proc/${pid}/environ`, 'utf8'))) ?? '').split('\0');
-    const marked = (name: string) =>
+    const environment = (name: string) =>
       variables.find((variable) => variable.startsWith(`${name}=`))?.slice(name.length + 1);
-    if (marked(HELPER_ID_VARIABLE) !== undefined) continue;
-    const runId = marked(RUN_ID_VARIABLE);
+    if (environment(HELPER_ID_VARIABLE) !== undefined) continue;
+    const runId = environment(RUN_ID_VARIABLE);
     const [program = ''] = ((await unlessGone(readFile(`/proc/${pid}/cmdline`, 'utf8'))) ?? '').split('\0');
     if (runId === undefined && !HYPERVISORS.test(basename(program))) continue;
     const stat = await readProcess(pid);
@@ -62,7 +62,9 @@ export interface StrayProcess {
   readonly directory: string;
 }
 
-/** Processes with a mark of n3x whose working directory was below `stateDir` and has been removed. */
+/**
+ * Finds processes with a run id or helper id of n3x whose working directory was below `stateDir` and has been removed.
+ */
 export async function findStrayProcesses(stateDir: string): Promise<StrayProcess[]> {
   const below = `${(await unlessGone(realpath(stateDir))) ?? stateDir}/`;
   const found: StrayProcess[] = [];

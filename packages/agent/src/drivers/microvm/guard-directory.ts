@@ -1,11 +1,20 @@
-/** Takes a VM's directory from the VMs' user, to whom microvm.nix and earlier builds of n3x give it. The VM may be running. */
+/**
+ * Transfers a VM's directory from the VMs' user to root. microvm.nix and earlier builds of n3x give it to that user.
+ * The VM may be running.
+ *
+ * A "guarded" directory belongs to root and has the sticky bit. An entry in it that the VMs' user owns counts as
+ * "planted", and n3xd does not trust it.
+ */
 import { join } from 'node:path';
 import { chmod, chown, lchown, lstat, readdir, stat } from '../../base/disk.ts';
 import { unlessMissing } from '../../base/files.ts';
 import { isOwnFile, STICKY } from '../../base/guarded-files.ts';
 import type { Owner } from '../../base/owner.ts';
 
-/** The entries that root relies on, and that this user may own. A file that only later builds write needs no line. */
+/**
+ * The entries that root relies on, and that the VMs' user may own. A file that only later builds write need not be
+ * listed.
+ */
 const ENTRIES = [
   'current',
   'booted',
@@ -45,7 +54,8 @@ export async function takeDirectory(directory: string, owner: Owner): Promise<vo
   const hasOwnGroup = isOwnFile(found) ? found.gid !== 0 && (found.mode & 0o020) !== 0 : found.uid !== owner.uid;
   const gid = hasOwnGroup ? found.gid : owner.gid;
   const mode = (found.mode & 0o005) | 0o770 | STICKY;
-  // Before, so that the VM can write all the time. Afterwards, because the former owner may have changed it in between.
+  // chmod before chown, so that the VM can write all the time. chmod again afterwards, because the former owner may
+  // have changed the mode in between.
   await chmod(directory, mode);
   await chown(directory, self, gid);
   await chmod(directory, mode);

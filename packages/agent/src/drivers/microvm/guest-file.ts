@@ -13,7 +13,10 @@ export async function writeGuest(layout: Layout, name: string, guest: EvaluatedG
   else await layout.writeFile(name, GUEST_FILE, `${JSON.stringify(guest)}\n`);
 }
 
-/** That record. Undefined when there is none, or a later n3xd has written it differently. */
+/**
+ * Reads the record of {@link writeGuest}. Undefined when there is none, or a later n3xd has written it in another
+ * format.
+ */
 export async function readGuest(layout: Layout, name: string): Promise<EvaluatedGuest | undefined> {
   const text = await layout.readFile(name, GUEST_FILE);
   return text === undefined ? undefined : evaluatedGuestSchema.safeParse(parseJson(text)).data;

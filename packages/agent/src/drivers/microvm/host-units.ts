@@ -1,4 +1,7 @@
-/** What the host's own NixOS configuration does with a microVM, according to the units of microvm.nix's host module. */
+/**
+ * Checks whether the host's own NixOS configuration installs or starts a microVM, from the units of microvm.nix's host
+ * module.
+ */
 import { join } from 'node:path';
 import { stat } from '../../base/disk.ts';
 import { readIfThere, unlessMissing } from '../../base/files.ts';
@@ -18,7 +21,7 @@ export async function isAutostarted(units: string, name: string): Promise<boolea
   return lines.some((line) => line.startsWith('Wants=') && line.split(/[=\s]/).includes(`microvm@${name}.service`));
 }
 
-/** The step that makes a host leave a VM to n3x. */
+/** Returns the instruction that tells a user how to make the host's configuration leave a VM to n3x. */
 export function handOverText(name: string): string {
   return `add \`services.n3x.adoptedVms = [ "${name}" ];\` to the host's configuration and switch to it, which leaves the guest running`;
 }

@@ -49,46 +49,63 @@ import { isVmFile } from './own-files.ts';
 
 /** The links of a VM into the store. */
 export type LinkName = 'current' | 'booted' | 'old' | 'source' | `switched-${number}`;
-/** All but those of `switch-file.ts`, which a stop removes. */
+/** All links except the `switched-N` ones of `switch-file.ts`, which a stop removes. */
 export const LINKS: readonly LinkName[] = ['current', 'booted', 'old', 'source'];
 
-/** Where things are. */
+/** The directories of a layout, and the user that VMs run as. */
 export interface LayoutOptions {
   readonly stateDir: string;
   readonly gcrootsDir: string;
   readonly owner: Owner | undefined;
   /** Directory of the units in the host's configuration. Default: the system's. */
   readonly systemUnits?: string | undefined;
-  /** Tells this host's VMs from VMs that others left. Without it, every VM with a marker counts as this host's. */
+  /**
+   * Distinguishes this host's VMs from those that another cluster or host left behind. Without it, every VM with a
+   * marker counts as this host's.
+   */
   readonly member?: MemberView;
   /** Wall time of the boot, the base of the times in markers. Default: computed from the current clock. */
   readonly bootedAtMs?: number;
-  /** Is told once of each directory that cannot be taken from the VMs' user, as on a read-only disk. */
+  /** Called once for each directory that cannot be taken from the VMs' user, as on a read-only disk. */
   readonly onUnguarded?: (directory: string, error: unknown) => void;
 }
 
-/** A marker of n3x for a VM that others left, and who left it. */
-export interface Left {
+/**
+ * What n3x has written into a VM's directory. The marker (`n3x.json`) describes the VM. The mark (`n3x-host.json`)
+ * names the cluster and the host that manage it.
+ */
+export interface VmRecords {
   readonly marker: Marker;
   readonly mark: Mark | undefined;
 }
 
-/** The meaning of a VM name on this host. */
+/** Who owns a VM name on this host: nobody (`free`), somebody else (`foreign`), or this host's n3xd (`managed`). */
 export type Claim =
-  /** `hasDirectory`: there is one without a runner or a marker, as for the sources of shares. */
+  /**
+   * `hasDirectory`: a directory of that name exists, but without a runner or a marker. It may hold the sources of
+   * shares.
+   */
   | { readonly kind: 'free'; readonly hasDirectory?: true }
   /** `left`: n3x managed it for another cluster or host. */
-  | { readonly kind: 'foreign'; readonly left?: Left }
-  | ({ readonly kind: 'managed' } & Left);
+  | { readonly kind: 'foreign'; readonly left?: VmRecords }
+  | ({ readonly kind: 'managed' } & VmRecords);
 
 /** Valid VM names. Temporary directories of n3x start with a dot, so they never match. */
 const VM_NAME = /^[A-Za-z0-9_][A-Za-z0-9_.-]*$/;
 
-/** The state directory of a host. */
+/**
+ * The state directory of a host.
+ *
+ * A directory is "guarded" when the VMs' user cannot replace root's entries in it. An entry that this user has created
+ * in place of root's is "planted", and n3xd ignores it.
+ */
 export class Layout {
   readonly #options: LayoutOptions;
   readonly #markers = new KeyedQueue();
-  /** Markers that did not fit on the disk. They are in force, and the next change that finds room writes them. */
+  /**
+   * Markers that a full disk kept from being written. They still count, and the next change writes them if there is
+   * space.
+   */
   readonly #unwritten = new Map<string, Marker>();
   /** Writes a marker. Tests substitute a full disk. */
   readonly write = writeMarker;
@@ -129,7 +146,7 @@ export class Layout {
   /** Names of all VMs on the host, managed by n3x or not. Empty when there is no state directory yet. */
   async names(): Promise<string[]> {
     const { stateDir, owner } = this.#options;
-    // The rules of microvm.nix for systemd-tmpfiles give it back at every boot and switch.
+    // The systemd-tmpfiles rules of microvm.nix give the directory back to the VMs' user at every boot and switch.
     await this.#tryGuard(stateDir, closeDirectory(stateDir, owner));
     const entries = (await unlessMissing(readdir(stateDir, { withFileTypes: true }))) ?? [];
     return entries
@@ -139,8 +156,8 @@ export class Layout {
   }
 
   /**
-   * Who owns the VM. A VM of the host's own configuration, or with a marker that n3x cannot read, is foreign. Guards a
-   * directory with a marker, if that is still to do.
+   * Returns who owns the VM. A VM of the host's own configuration, or with a marker that n3x cannot read, is foreign.
+   * As a side effect, it guards a directory that has a marker and is not guarded yet.
    */
   async claim(name: string): Promise<Claim> {
     return (await this.isDeclarative(name)) ? { kind: 'foreign' } : await this.claimByFiles(name);
@@ -156,15 +173,17 @@ export class Layout {
     return isAutostarted(this.#options.systemUnits ?? SYSTEM_UNITS, name);
   }
 
-  /** Like `claim`, whatever the host's configuration says. */
+  /** Like `claim`, but ignores the host's configuration. */
   async claimByFiles(name: string): Promise<Claim> {
     const directory = this.directory(name);
     const found = await unlessMissing(lstat(directory));
     if (found === undefined) return { kind: 'free' };
     if (found.isSymbolicLink() && found.uid === this.owner?.uid) return { kind: 'foreign' };
     try {
-      const isOpen = await this.#isOpen(directory, found);
-      // The VMs' user could write a marker for a foreign VM. But after a `chown -R`, it also owns the true ones.
+      const isOpen = await this.#isUnguarded(directory, found);
+      // The VMs' user could forge a marker for a foreign VM, so in an unguarded directory the marker must belong to
+      // n3xd. VMs that are assigned to this host are exempt, because after a `chown -R` that user also owns genuine
+      // markers.
       const marker = await this.#readMarker(name, isOpen && !this.#isAssigned(name));
       if (marker === undefined) {
         const isUnused = found.isDirectory() && !(await this.#hasVmFiles(name));
@@ -184,12 +203,12 @@ export class Layout {
     for (const entry of ['current', 'booted', MARKER_FILE]) {
       if ((await unlessMissing(lstat(this.path(name, entry)))) !== undefined) return true;
     }
-    // An empty one that still has its GC root is a mount point, and the file system with its VM is missing.
+    // An empty directory that still has its GC root is a mount point, and the file system with its VM is missing.
     return (await exists(this.rootPath(name, 'current'))) && (await readdir(this.directory(name))).length === 0;
   }
 
   /** Whether the VMs' user can replace entries of a VM's directory. */
-  async #isOpen(directory: string, entry: Stats): Promise<boolean> {
+  async #isUnguarded(directory: string, entry: Stats): Promise<boolean> {
     return this.owner !== undefined && !isGuarded(entry.isSymbolicLink() ? await stat(directory) : entry);
   }
 
@@ -198,7 +217,10 @@ export class Layout {
     return member !== undefined && member.state.vm(name)?.assignment?.hostId === member.hostId;
   }
 
-  /** A failure must not keep VMs from being observed or stopped. Builds and starts try again, and fail. */
+  /**
+   * Awaits `guarding`, and reports a failure instead of throwing: VMs must still be observed and stopped. Builds and
+   * starts try again, and fail.
+   */
   async #tryGuard(directory: string, guarding: Promise<void>): Promise<void> {
     try {
       await guarding;
@@ -218,7 +240,10 @@ export class Layout {
     if (!isGuarded(await stat(directory))) await guardDirectory(directory, owner);
   }
 
-  /** The same for a foreign VM. From now on root trusts its links and its flake, whoever has made them. */
+  /**
+   * Guards the directory of a foreign VM that n3x adopts. From now on root trusts its links and its flake, whoever has
+   * made them.
+   */
   async takeOver(name: string): Promise<void> {
     await this.guard(name);
     if (this.owner !== undefined) await guardDirectory(this.directory(name), this.owner);
@@ -239,7 +264,7 @@ export class Layout {
     }
   }
 
-  #isOwn(name: string, { marker: { uid }, mark }: Left): boolean {
+  #isOwn(name: string, { marker: { uid }, mark }: VmRecords): boolean {
     const member = this.#options.member?.();
     if (member === undefined) return true;
     return isOwnVm(member.state, member.hostId, { name, uid, ...(mark === undefined ? {} : { mark }) });
@@ -268,7 +293,9 @@ export class Layout {
     return claim.marker;
   }
 
-  /** Creates the directory of a new VM together with its marker, so that a crash never leaves half a claim. */
+  /**
+   * Creates the directory of a new VM together with its marker, so that a crash never leaves a directory without one.
+   */
   async create(name: string, marker: Marker): Promise<void> {
     const temporary = join(this.#options.stateDir, `.${name}.new`);
     await mkdir(this.#options.stateDir, { recursive: true });
@@ -281,7 +308,10 @@ export class Layout {
     await rename(temporary, this.directory(name));
   }
 
-  /** Gives a new VM the directory that is already there, with its content. The marker comes last, and makes the claim. */
+  /**
+   * Gives a new VM a directory that already exists, with its content. The marker is written last, because it makes the
+   * VM managed.
+   */
   async occupy(name: string, marker: Marker): Promise<void> {
     const directory = this.directory(name);
     await closeDirectory(this.#options.stateDir, this.owner);
@@ -298,8 +328,8 @@ export class Layout {
   }
 
   /**
-   * Like `updateMarker`, for changes on the way to a VM's end, which frees disk space. On a full disk the change takes
-   * effect, but is lost when n3xd ends.
+   * Like `updateMarker`, but tolerates a full disk: the change is then kept in memory, and is lost when n3xd ends. It
+   * is for the steps that end a VM, which frees disk space.
    */
   noteMarker(name: string, change: (marker: Marker) => Marker): Promise<Marker> {
     return this.#change(name, change, true);
@@ -309,7 +339,7 @@ export class Layout {
     return this.#unwritten.get(name) ?? (await readMarker(this.directory(name), mustBeOwn));
   }
 
-  #change(name: string, change: (marker: Marker) => Marker, mayWait: boolean): Promise<Marker> {
+  #change(name: string, change: (marker: Marker) => Marker, toleratesFullDisk: boolean): Promise<Marker> {
     return this.#markers.run(name, async () => {
       const directory = this.directory(name);
       const before = await this.#readMarker(name);
@@ -320,7 +350,7 @@ export class Layout {
         await this.write(directory, after);
         this.#unwritten.delete(name);
       } catch (error) {
-        if (!mayWait || !isFull(error)) throw error;
+        if (!toleratesFullDisk || !isFull(error)) throw error;
         this.#unwritten.set(name, after);
       }
       return after;
@@ -362,7 +392,7 @@ export class Layout {
   async setLink(name: string, link: LinkName, storePath: string): Promise<void> {
     await mkdir(this.#options.gcrootsDir, { recursive: true });
     const path = this.path(name, link);
-    // A share may have this name. The link serves only as a root, so the root can do without it.
+    // A share may be called `source`. The link only serves the GC root, so the root then points straight to the store.
     if (link === 'source' && (await unlessMissing(lstat(path)))?.isDirectory()) {
       return await replaceLink(this.rootPath(name, link), storePath);
     }
@@ -378,7 +408,7 @@ export class Layout {
       await this.setLink(name, 'current', storePath);
       return;
     }
-    // After two builds without a start in between, the running one is the one to go back to.
+    // After two builds without a start in between, the running runner is the one to roll back to.
     const running = active ?? (await this.readLink(name, 'booted'));
     const old = running === undefined || running === storePath ? before : running;
     if (old !== undefined) await this.setLink(name, 'old', old);
@@ -392,11 +422,11 @@ export class Layout {
   }
 
   /**
-   * Removes a VM's own files and the paths in `givenUp`, and sets the rest aside. The marker goes last, so the removal is
-   * asked for again after a crash. Returns the path of what was set aside.
+   * Removes a VM's own files and the paths in `givenUp`, and moves all other files aside. Returns the path to which
+   * they were moved. The marker is removed last, so that the removal is repeated after a crash.
    */
   async remove(name: string, givenUp: readonly string[] = []): Promise<string | undefined> {
-    // In its turn, so that no marker is written into a directory that is half gone.
+    // Runs in the queue of marker changes, so that no marker is written into a half-removed directory.
     return await this.#markers.run(name, async () => {
       // First, so that a VM that comes back after a crash gets all its files from a new build.
       if ((await unlessMissing(lstat(this.directory(name))))?.isDirectory()) await this.removeLink(name, 'current');
@@ -407,7 +437,7 @@ export class Layout {
     });
   }
 
-  /** The same for any directory of a VM, such as one that an interrupted n3xd has left. */
+  /** Clears any directory of a VM as `remove` does, such as one that an interrupted n3xd has left. */
   clear(name: string, path: string, givenUp: readonly string[] = []): Promise<string | undefined> {
     return clearDirectory(path, {
       owner: name,
@@ -447,7 +477,7 @@ export class Layout {
 /** Images and console logs in the state directory of a VM. */
 const VM_FILE = /^console\.log(?:\.1)?$|\.img$/;
 
-/** Takes the rights of other users from all images and console logs in the state directory of a VM. */
+/** Removes other users' access to all images and console logs in the state directory of a VM. */
 export async function closeVmFiles(layout: Layout, name: string): Promise<void> {
   const directory = layout.directory(name);
   const uid = layout.owner?.uid ?? process.getuid?.();

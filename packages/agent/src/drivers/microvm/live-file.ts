@@ -17,44 +17,53 @@ export const LIVE_FILE = 'live.json';
 const fileSchema = z.object({
   bootState: bootStateSchema.optional(),
   io: vmIoSchema.optional(),
-  /** Only the daemon that began a transfer can go on with it. So for any other one it is broken. */
+  /**
+   * Only the daemon that began a transfer can continue it. So an unfinished transfer is recorded as `broken`, for a
+   * later daemon.
+   */
   transfer: z
     .object({ move: z.int(), side: z.enum(['sender', 'receiver']), phase: z.enum(['broken', 'resumed']) })
     .optional(),
 });
 type LiveNote = z.infer<typeof fileSchema>;
 
-/** Arguments of QEMU for things that exist only on this host. A module may add them without n3x. */
-const BOUND = /\0(?:-netdev\0user\b|-fsdev\0|-device\0(?:vhost-user|vfio|usb-host))/;
+/**
+ * Matches QEMU arguments that tie a guest to this host, and so prevent a live migration. A module may add them without
+ * n3x.
+ */
+const TIED_TO_HOST = /\0(?:-netdev\0user\b|-fsdev\0|-device\0(?:vhost-user|vfio|usb-host))/;
 const VSOCK = /\0-device\0vhost-vsock/;
 const EMULATOR = /(?:\0-accel\0|,accel=)tcg\b/;
 
-/** Empty without the file. */
+/** Reads the record. It is empty if the file is missing or invalid. */
 export async function readLive(layout: Layout, name: string): Promise<LiveNote> {
   const text = await layout.readFile(name, LIVE_FILE);
   return text === undefined ? {} : (fileSchema.safeParse(parseJson(text)).data ?? {});
 }
 
-/** Changes the record. Durable when it resolves. An empty one needs no room on the disk. */
+/** Changes the record. Durable when it resolves. An empty record removes the file, and so needs no disk space. */
 export async function noteLive(layout: Layout, name: string, change: LiveNote): Promise<void> {
   const text = JSON.stringify({ ...(await readLive(layout, name)), ...change });
   if (text === '{}') await discard(layout.path(name, LIVE_FILE));
   else await writeFileAtomically(layout.path(name, LIVE_FILE), `${text}\n`, 0o644);
 }
 
-/** The record as a driver reports it. Only its process proves that a runner passes on the arguments of a receiver. */
+/**
+ * Returns the record in the form that a driver reports. It includes the boot state only if the process's command line
+ * shows that the guest can migrate live: nothing else proves that a runner passes on the arguments of a receiver.
+ */
 export async function observeLive(
   layout: Layout,
   name: string,
   pid: number | undefined,
 ): Promise<Pick<ObservedVm, 'bootState' | 'transfer' | 'io' | 'emulated'>> {
   const { bootState, transfer, io } = await readLive(layout, name);
-  const words = pid !== undefined ? await unlessGone(readFile(`/proc/${pid}/cmdline`, 'utf8')) : undefined;
-  const canMove = words?.includes(`\0unix:${MOVE_SOCKET},`) === true && !BOUND.test(words);
+  const cmdline = pid !== undefined ? await unlessGone(readFile(`/proc/${pid}/cmdline`, 'utf8')) : undefined;
+  const canMove = cmdline?.includes(`\0unix:${MOVE_SOCKET},`) === true && !TIED_TO_HOST.test(cmdline);
   return {
-    ...(bootState && canMove && { bootState: VSOCK.test(words) ? { ...bootState, vsock: true } : bootState }),
+    ...(bootState && canMove && { bootState: VSOCK.test(cmdline) ? { ...bootState, vsock: true } : bootState }),
     ...(io && pid !== undefined && { io }),
-    ...(EMULATOR.test(words ?? '') && { emulated: true }),
+    ...(EMULATOR.test(cmdline ?? '') && { emulated: true }),
     ...(transfer && { transfer: { ...transfer, problem: 'n3xd has restarted' } }),
   };
 }

@@ -1,6 +1,6 @@
 /**
- * `n3x.json`, next to a VM's `flake` and `current`: what n3x knows about a VM that it manages on this host. n3x leaves
- * VMs without this file alone.
+ * The marker: `n3x.json`, next to a VM's `flake` and `current`. It holds what n3x knows about a VM that it manages on
+ * this host. n3x leaves VMs without this file alone.
  */
 
 import { join } from 'node:path';
@@ -17,7 +17,7 @@ const runSchema = z.strictObject({
   /** Random id of this start. The process has it in its environment as `N3X_RUN_ID`. */
   id: z.string(),
   supervisor: z.enum(['direct', 'systemd']),
-  /** Set for a process that n3x did not start. It does not carry the mark. */
+  /** Set for a process that n3x did not start, and that therefore has no `N3X_RUN_ID`. */
   unmarked: z.literal(true).optional(),
   /** Null while the start has begun but the pid is not known yet. */
   pid: z.int().min(2).nullable(),
@@ -61,7 +61,10 @@ const markerSchema = z.strictObject({
   lastExit: z
     .strictObject({
       code: z.int().nullable(),
-      /** With `unhealthy`: QEMU's state of a guest that had crashed. An earlier n3xd would refuse another field. */
+      /**
+       * With `unhealthy`, this holds QEMU's state of a crashed guest instead. It has no separate field, because an
+       * earlier n3xd would refuse that.
+       */
       signal: z.string().nullable(),
       /** A time as in `startedAtMs`. */
       atMs: z.number(),

@@ -1,3 +1,4 @@
+/** Recognises the files that n3x or a runner creates in a VM's directory, as opposed to a user's data. */
 import { isTemporaryOf } from '../../base/atomic-file.ts';
 import type { TreeEntry } from '../../base/tree.ts';
 

@@ -1,4 +1,7 @@
-/** What a host has at the path of an image or a share. */
+/**
+ * Inspects the places of a VM on its host. A place is a path at which a guest keeps data: an image or a share. It is
+ * relative if it lies in the VM's directory.
+ */
 import { dirname, join } from 'node:path';
 import { isBelow } from '@n3x/core/model/volume/data-place';
 import { lchown, lstat, mkdir, openTree, realpath } from '../../base/disk.ts';
@@ -31,7 +34,7 @@ export async function mountOf(path: string): Promise<string> {
   return above.sort().at(-1) ?? '/';
 }
 
-/** A file system at or above a path that the host's configuration has, and that is not mounted. */
+/** Returns a mount point at or above `path` that the host's configuration declares, but that is not mounted. */
 export async function missingMount(path: string): Promise<string | undefined> {
   const mounted = new Set((await listMounts()).map(({ point }) => point));
   for (const point of await configuredMounts()) {
@@ -41,7 +44,10 @@ export async function missingMount(path: string): Promise<string | undefined> {
   return undefined;
 }
 
-/** A separate file system in a VM's directory that has a place, or lies in it. It may not be mounted yet. */
+/**
+ * Returns the mount point of a separate file system in a VM's directory that contains a place, or lies inside it. It
+ * may not be mounted yet.
+ */
 export async function separateMount(layout: Layout, name: string, path: string): Promise<string | undefined> {
   const full = await hostPath(layout, name, path);
   const top = await hostPath(layout, name, path.split('/')[0] ?? path);
@@ -49,7 +55,7 @@ export async function separateMount(layout: Layout, name: string, path: string):
   return points.find((point) => isBelow(point, full) || (isBelow(full, point) && isBelow(point, top)));
 }
 
-/** Another microVM of this host whose configuration names a place of this one, or a part of it. */
+/** Returns another microVM of this host whose configuration uses this place of the VM `name`, or a path below it. */
 export async function otherUser(layout: Layout, name: string, path: string): Promise<string | undefined> {
   const full = layout.path(name, path);
   for (const other of (await layout.names()).filter((one) => one !== name)) {
@@ -62,8 +68,8 @@ export async function otherUser(layout: Layout, name: string, path: string): Pro
 }
 
 /**
- * Creates the folders between a VM's directory and a place, and guards them as that directory, so that root can use the
- * path. Returns the absolute path. Rejects with `FileRefused` if one is a link.
+ * Creates the folders between a VM's directory and a place, and gives them to root like that directory, so that root
+ * can safely use the path. Returns the absolute path. Rejects with `FileRefused` if a folder is a link.
  */
 export async function guardedPath(layout: Layout, name: string, path: string): Promise<string> {
   const { owner } = layout;
@@ -74,11 +80,11 @@ export async function guardedPath(layout: Layout, name: string, path: string): P
       'EEXIST',
     );
     const found = await lstat(parent);
-    const takes = owner !== undefined && found.isDirectory() && (isNew === true || !isGuarded(found));
+    const mustGuard = owner !== undefined && found.isDirectory() && (isNew === true || !isGuarded(found));
     // From here on, its former owner cannot replace it.
-    if (takes) await lchown(parent, process.geteuid?.() ?? 0, -1);
+    if (mustGuard) await lchown(parent, process.geteuid?.() ?? 0, -1);
     if (!(await lstat(parent)).isDirectory()) throw new FileRefused(parent, 'is not a directory');
-    if (takes) await takeDirectory(parent, owner);
+    if (mustGuard) await takeDirectory(parent, owner);
   }
   return await hostPath(layout, name, path);
 }

@@ -1,4 +1,7 @@
-/** `places.json`, in a VM's directory: where its guest keeps data. Not in `n3x.json`, which earlier versions must read. */
+/**
+ * `places.json`, in a VM's directory: the host paths at which its guest keeps data ("places"). Not in `n3x.json`, which
+ * earlier versions must read.
+ */
 
 import { parseJson } from '@n3x/core/base/json';
 import { dataPlacesSchema, declarationSchema } from '@n3x/core/model/volume/data-place';
@@ -10,9 +13,9 @@ import type { Layout } from './layout.ts';
 export const PLACES_FILE = 'places.json';
 
 const fileSchema = z.object({
-  /** Those of the installed build. Absent when they are unknown. */
+  /** The places of the installed build. Absent when they are unknown. */
   places: dataPlacesSchema.optional(),
-  /** The runner that has these places. An earlier n3xd installs another one without this file. */
+  /** The runner that has these places. An earlier n3xd may install a different runner without updating this file. */
   runner: z.string().optional(),
   /** The declared volumes of the last start. */
   attached: z.array(z.object({ uid: z.string(), name: z.string(), declared: declarationSchema, isShare: z.boolean() })),

@@ -9,7 +9,7 @@ import { exists } from '../../base/files.ts';
 import { discard, replaceLink } from '../../base/guarded-files.ts';
 import type { Layout } from './layout.ts';
 
-/** Gives the disks of this host; undefined while it belongs to no cluster. */
+/** Returns this host's store of disks with secrets. Undefined while the host belongs to no cluster. */
 export type SecretDisks = () => Promise<
   { writeDisk(vm: DriverVm): Promise<string>; removeDisk(name: string): Promise<void> } | undefined
 >;

@@ -1,6 +1,6 @@
 /**
- * `guest-switch.json`, in a VM's state directory: the last switch of its process. The links `switched-N` beside it protect the
- * runners of its switches from garbage collection.
+ * `guest-switch.json`, in a VM's state directory: the last switch of its running guest to a new NixOS system. The links
+ * `switched-N` beside it protect the runners of its switches from garbage collection.
  */
 
 import { parseJson } from '@n3x/core/base/json';
@@ -15,14 +15,14 @@ const SWITCH_FILE = 'guest-switch.json';
 export const SWITCHED_MAX = 32;
 
 const recordSchema = z.object({
-  /** The pid and the start time of the process. For any other one, the record says nothing. */
+  /** The pid and the start time of the VM's process. The record is not valid for any other process. */
   process: z.string(),
-  /** Its name in the guest. */
+  /** The name by which the guest knows this switch. */
   id: z.string().regex(/^[0-9a-f]+$/),
   runner: z.string(),
   generation: z.int(),
   attempt: z.int(),
-  /** While it is `activating`, only the guest knows more. */
+  /** During `activating`, only the guest knows the outcome. */
   phase: z.enum(['sending', 'activating', 'refused', 'kept', 'reverted']),
   /** On the clock of markers. */
   sinceMs: z.number(),
@@ -35,7 +35,7 @@ const recordSchema = z.object({
 /** The last switch of a process. */
 export type SwitchRecord = z.infer<typeof recordSchema>;
 
-/** Undefined without the file. */
+/** Reads the record. Undefined if the file is missing or invalid. */
 export async function readSwitch(layout: Layout, name: string): Promise<SwitchRecord | undefined> {
   const text = await layout.readFile(name, SWITCH_FILE);
   return text === undefined ? undefined : recordSchema.safeParse(parseJson(text)).data;
@@ -46,12 +46,12 @@ export async function writeSwitch(layout: Layout, name: string, record: SwitchRe
   await layout.writeFile(name, SWITCH_FILE, `${JSON.stringify(record)}\n`);
 }
 
-/** The last runner that a guest has kept. Undefined if there is only the booted one. */
+/** Returns the runner of the last switch that was kept. Undefined if the guest still has the system that it booted. */
 export function lastKept(record: SwitchRecord | undefined): string | undefined {
   return record?.phase === 'kept' ? record.runner : record?.keptRunner;
 }
 
-/** The links have no gaps in their numbers. */
+/** Returns the targets of the `switched-N` links. Their numbers have no gaps. */
 async function switchedRunners(layout: Layout, name: string): Promise<string[]> {
   const runners: string[] = [];
   for (;;) {
@@ -61,7 +61,10 @@ async function switchedRunners(layout: Layout, name: string): Promise<string[]> 
   }
 }
 
-/** Protects a runner, in place of one that `isNeeded` no longer. Returns false if there are too many. */
+/**
+ * Protects a runner from garbage collection. It reuses the link of a runner for which `isNeeded` is false, if there is
+ * one. Returns false if all `SWITCHED_MAX` links are needed.
+ */
 export async function protectRunner(
   layout: Layout,
   name: string,

@@ -16,8 +16,8 @@ const FILE = 'taps.json';
 const fileSchema = z.array(evaluatedTapSchema);
 
 /**
- * Records the taps of the build that a VM now has, if it is on a network. Rejects with a `DriverFailure` when the VM cannot be
- * connected by them.
+ * Records the taps of a VM's current build, if the VM is on a network. Rejects with a `DriverFailure` if a tap is
+ * invalid, or a network has no tap.
  */
 export async function writeTaps(
   layout: Layout,
@@ -31,9 +31,9 @@ export async function writeTaps(
     const message = `the flake has a tap "${wrong.name}" with the MAC "${wrong.mac}": n3x needs a name of up to 15 letters and digits that does not begin with n3-, and a MAC like 02:00:00:00:00:01`;
     throw new DriverFailure('Unsupported', message, false);
   }
-  const bare = allocation.addresses?.find((one) => isConnected(one) && own[one.position] === undefined);
-  if (bare !== undefined) {
-    const message = `the flake has no tap for network ${bare.network}: add an interface of type "tap" to its microvm.interfaces`;
+  const withoutTap = allocation.addresses?.find((one) => isConnected(one) && own[one.position] === undefined);
+  if (withoutTap !== undefined) {
+    const message = `the flake has no tap for network ${withoutTap.network}: add an interface of type "tap" to its microvm.interfaces`;
     throw new DriverFailure('Unsupported', message, false);
   }
   await layout.writeFile(name, FILE, `${JSON.stringify(own)}\n`);

@@ -54,8 +54,8 @@ export async function startVirtiofs(
 }
 
 /**
- * microvm.nix runs supervisord and virtiofsd as root in the VM's directory, where they would follow links. So root takes
- * the names of their files before a start.
+ * Creates the log and pid files of supervisord and virtiofsd as root before a start. microvm.nix runs both as root in
+ * the VM's directory, where they would follow links that the VMs' user has put there.
  */
 export async function reserveVirtiofsFiles(layout: Layout, name: string, runner: string): Promise<void> {
   const sockets = await readSockets(runner);

@@ -13,16 +13,19 @@ export function ofFamily(texts: readonly string[], family: Family): string[] {
 }
 
 /** An address without its prefix. */
-export function bare(address: string): string {
+export function withoutPrefix(address: string): string {
   return address.split('/')[0] ?? '';
 }
 
-/** The addresses that every host has for its own guests, with their prefix. No other machine may see them. */
-export function sharedOf({ gateways, external }: HostNetwork): readonly string[] {
+/**
+ * Returns the addresses that every host shares, each serving only its own guests, with their prefix. No other machine
+ * may see them.
+ */
+export function sharedAddresses({ gateways, external }: HostNetwork): readonly string[] {
   return external?.nameServers ?? gateways;
 }
 
-/** The IPv4 address at which guests ask their host for names. */
+/** The IPv4 address at which the host serves DNS to its guests. */
 export function nameServerOf(network: HostNetwork): string | undefined {
-  return ofFamily(sharedOf(network), 'ipv4').map(bare)[0];
+  return ofFamily(sharedAddresses(network), 'ipv4').map(withoutPrefix)[0];
 }

@@ -16,7 +16,10 @@ function failure(result: RunResult): N3xError {
   );
 }
 
-/** The service of n3xd may not open packet sockets. Then arping gets a short-lived unit. */
+/**
+ * Runs arping in a transient systemd unit, and returns its output. This is needed if the service of n3xd may not open
+ * packet sockets.
+ */
 async function inUnit(exec: Exec, args: readonly string[]): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), 'n3x-arping-'));
   try {

@@ -1,14 +1,15 @@
-/** Guests that have moved here live. */
+/** Updates the ARP caches of guests that have arrived on this host by live migration. */
 
 import type { HostNetworks } from '@n3x/core/ports/networks';
 import type { Exec } from '../../base/exec.ts';
-import { bare, ofFamily, sharedOf } from './addresses.ts';
+import { ofFamily, sharedAddresses, withoutPrefix } from './addresses.ts';
 import { arping } from './arping.ts';
 import { namesOf } from './links.ts';
 
 /**
- * Tells them the MAC of their gateway. Every host has that address, and they still know it at their old host. The firewall
- * keeps this from other hosts. Rejects with `N3X_DRIVER`.
+ * Announces the MAC of the gateway to guests that have just arrived. Every host has the gateway's address, and these
+ * guests still map it to their old host. The firewall keeps the announcement from other hosts. Rejects with
+ * `N3X_DRIVER`.
  */
 export async function greetArrivals(exec: Exec, before: HostNetworks, now: HostNetworks): Promise<void> {
   const awaited = new Set(
@@ -16,13 +17,13 @@ export async function greetArrivals(exec: Exec, before: HostNetworks, now: HostN
   );
   const networks = now.networks.filter(({ guests }) => guests.some((one) => awaited.has(one.tap) && !one.isIncoming));
   const greetings = networks.flatMap((network) =>
-    ofFamily(sharedOf(network), 'ipv4').map((address) => [
+    ofFamily(sharedAddresses(network), 'ipv4').map((address) => [
       '-U',
       '-c',
       '3',
       '-I',
       namesOf(network).bridge,
-      bare(address),
+      withoutPrefix(address),
     ]),
   );
   await Promise.all(greetings.map((args) => arping(exec, args)));

@@ -21,13 +21,13 @@ export type VlanRange = z.infer<typeof portsSchema>[number]['vlans'][number];
 /** The VLANs of the ports of all bridges, by name. */
 export type PortVlans = ReadonlyMap<string, readonly VlanRange[]>;
 
-/** Rejects when `bridge` fails. */
+/** Reads the VLANs of all bridge ports. Rejects when `bridge` fails. */
 export async function readPortVlans(exec: Exec): Promise<PortVlans> {
   const text = await run(exec, ['bridge', '-json', '-compressvlans', 'vlan', 'show']);
   return new Map(portsSchema.parse(JSON.parse(text || '[]')).map(({ ifname, vlans }) => [ifname, vlans]));
 }
 
-/** A problem with the command that ends it, or that shows more. */
+/** A problem, with a shell command that fixes it or shows more. */
 export interface VlanProblem extends LinkProblem {
   readonly command: string;
 }
@@ -36,7 +36,10 @@ function kindOf(link: Link): string | undefined {
   return link.linkinfo?.info_kind;
 }
 
-/** The ports that may lead to other machines. A veth counts only without a better one, as in a host that is a container. */
+/**
+ * Returns the ports of a bridge that may lead to other machines. A veth counts only if there is no other uplink, as in
+ * a host that is a container.
+ */
 function uplinksOf(found: FoundLinks, bridge: string): Link[] {
   const ports = [...found.links.values()].filter(
     (link) => link.master === bridge && !link.ifname?.startsWith(LINK_PREFIX) && kindOf(link) !== 'tun',
@@ -45,17 +48,20 @@ function uplinksOf(found: FoundLinks, bridge: string): Link[] {
   return cards.length > 0 ? cards : ports;
 }
 
-/** The flags of a port's VLAN: it gets the frames that arrive without a tag, and its own leave without one. */
+/**
+ * Flags of a port's VLAN. With `PVID`, the VLAN gets the frames that arrive without a tag. With `UNTAGGED`, its frames
+ * leave without a tag.
+ */
 export const PVID = 'PVID';
 /** See {@link PVID}. */
 export const UNTAGGED = 'Egress Untagged';
 
 /** Whether a bridge filters VLANs. */
-export function filters(bridge: Link): boolean {
+export function filtersVlans(bridge: Link): boolean {
   return bridge.linkinfo?.info_data?.vlan_filtering === 1;
 }
 
-/** Undefined if the port lacks the VLAN. */
+/** Returns the flags of a VLAN on a port, or undefined if the port lacks the VLAN. */
 function flagsOf(vlans: PortVlans, { ifname = '' }: Link, vlan: number): readonly string[] | undefined {
   const range = vlans.get(ifname)?.find((one) => one.vlan <= vlan && vlan <= (one.vlanEnd ?? one.vlan));
   return range && (range.flags ?? []);
@@ -70,15 +76,18 @@ export function nativeVlan(found: FoundLinks, vlans: PortVlans, bridge: Link): n
 
 /** Whether the bridge would put the frames of a VLAN on an untagged network, which is another LAN. */
 export function losesTag(found: FoundLinks, vlans: PortVlans, bridge: Link, vlan: number): boolean {
-  if (!filters(bridge)) return false;
+  if (!filtersVlans(bridge)) return false;
   const all = uplinksOf(found, bridge.ifname ?? '').flatMap(
     (port) => flagsOf(vlans, port, vlan)?.includes(UNTAGGED) ?? [],
   );
   return vlan === nativeVlan(found, vlans, bridge) || (all.length > 0 && !all.includes(false));
 }
 
-/** Linux gives a tagged frame to the link for its VLAN on a port, or on a member of that bond, before the bridge sees it. */
-function takerOf(found: FoundLinks, port: string, vlan: number): Link | undefined {
+/**
+ * Finds a VLAN link that intercepts the frames of `vlan` on a port, or on a member of that bond. Linux gives a tagged
+ * frame to such a link before the bridge sees it.
+ */
+function interceptingLink(found: FoundLinks, port: string, vlan: number): Link | undefined {
   return [...found.links.values()].find(({ link, linkinfo }) => {
     const { id, protocol } = linkinfo?.info_data ?? {};
     return protocol === '802.1Q' && id === vlan && (link === port || found.links.get(link ?? '')?.master === port);
@@ -94,15 +103,15 @@ function portProblem(found: FoundLinks, vlans: PortVlans, bridge: Link, port: Li
       command: `ip -details link show ${name}`,
     };
   }
-  const taker = takerOf(found, name, vlan)?.ifname;
-  if (taker !== undefined) {
+  const interceptor = interceptingLink(found, name, vlan)?.ifname;
+  if (interceptor !== undefined) {
     return {
-      why: `its link ${taker} takes VLAN ${vlan} away from ${bridge.ifname}`,
-      wayOut: `put ${taker} on ${bridge.ifname} instead of ${name}, or use another VLAN`,
-      command: `ip -details link show ${taker}`,
+      why: `its link ${interceptor} takes VLAN ${vlan} away from ${bridge.ifname}`,
+      wayOut: `put ${interceptor} on ${bridge.ifname} instead of ${name}, or use another VLAN`,
+      command: `ip -details link show ${interceptor}`,
     };
   }
-  if (!filters(bridge)) return undefined;
+  if (!filtersVlans(bridge)) return undefined;
   const flags = flagsOf(vlans, port, vlan);
   if (flags?.includes(UNTAGGED)) {
     return {
@@ -124,9 +133,9 @@ function portProblem(found: FoundLinks, vlans: PortVlans, bridge: Link, port: Li
 function taggedProblem(found: FoundLinks, vlans: PortVlans, bridge: Link, vlan: number): VlanProblem | undefined {
   const { ifname = '' } = bridge;
   const command = `ip -details link show ${ifname}`;
-  if (filters(bridge) && bridge.linkinfo?.info_data?.vlan_protocol === '802.1ad')
+  if (filtersVlans(bridge) && bridge.linkinfo?.info_data?.vlan_protocol === '802.1ad')
     return { why: `${ifname} filters by the tags of 802.1ad`, wayOut: 'use a bridge for 802.1Q', command };
-  if (filters(bridge) && vlan === nativeVlan(found, vlans, bridge))
+  if (filtersVlans(bridge) && vlan === nativeVlan(found, vlans, bridge))
     return { why: `VLAN ${vlan} is the untagged network of ${ifname}`, wayOut: 'leave that VLAN out', command };
   const problems = uplinksOf(found, ifname).map((port) => portProblem(found, vlans, bridge, port, vlan));
   return problems.includes(undefined) ? undefined : problems[0];
@@ -134,7 +143,7 @@ function taggedProblem(found: FoundLinks, vlans: PortVlans, bridge: Link, vlan: 
 
 /** Why the untagged network of a bridge passes through no uplink. */
 function untaggedProblem(found: FoundLinks, vlans: PortVlans, bridge: Link): VlanProblem | undefined {
-  if (!filters(bridge)) return undefined;
+  if (!filtersVlans(bridge)) return undefined;
   const { ifname = '' } = bridge;
   const native = nativeVlan(found, vlans, bridge);
   const command = 'bridge vlan show';
@@ -156,8 +165,8 @@ function untaggedProblem(found: FoundLinks, vlans: PortVlans, bridge: Link): Vla
 }
 
 /**
- * The first problem of the network's VLANs. `isPartial`: others of them get through. Undefined if each passes through some
- * uplink, or if the bridge has none.
+ * Returns the first problem of the network's VLANs. `isPartial` means that some of its VLANs do get through. Returns
+ * undefined if each VLAN passes through some uplink, or if the bridge has none.
  */
 export function vlanProblem(
   found: FoundLinks,

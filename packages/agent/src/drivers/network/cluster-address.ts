@@ -1,5 +1,6 @@
 /**
- * The address of the cluster on this host. The kernel removes it at the end of its lifetime, even if n3xd is dead.
+ * Assigns the cluster's virtual IP to an interface of this host. The address has a lifetime, so the kernel removes it
+ * even if n3xd is dead.
  */
 
 import { describeError } from '@n3x/core/base/errors';
@@ -13,11 +14,11 @@ import { LINK_PREFIX, linksSchema } from './links.ts';
 import { run } from './programs.ts';
 
 const CALL_TIMEOUT_MS = 5_000;
-/** Times in ms after which neighbours are told again: they may miss it once. */
-const TELL_AGAIN_MS = [1_000, 5_000];
+/** Delays in ms after which the address is announced again, because neighbours may miss one announcement. */
+const REANNOUNCE_MS = [1_000, 5_000];
 
-/** Whether both are in the same subnet. */
-function isNear(a: Address, b: Address | undefined, prefix: number): boolean {
+/** Whether both addresses are in the same subnet. */
+function shareSubnet(a: Address, b: Address | undefined, prefix: number): boolean {
   if (b?.family !== a.family) return false;
   const rest = BigInt(ADDRESS_BITS[a.family] - prefix);
   return a.value >> rest === b.value >> rest;
@@ -30,13 +31,16 @@ async function deviceFor(exec: Exec, text: string): Promise<string> {
   for (const { ifname = '', addr_info = [] } of links) {
     if (address === undefined || ifname.startsWith(LINK_PREFIX)) continue;
     for (const { local = '', prefixlen = 0 } of addr_info) {
-      if (local !== text && isNear(address, parseAddress(local), prefixlen)) return ifname;
+      if (local !== text && shareSubnet(address, parseAddress(local), prefixlen)) return ifname;
     }
   }
   throw new Error('no interface of this host is in the same subnet');
 }
 
-/** Why this host could not take a new address of the cluster; undefined when it could. Asks the neighbours for IPv4. */
+/**
+ * Returns why this host could not take a new virtual IP, or undefined if it could. For IPv4, it checks by ARP that no
+ * other machine uses the address.
+ */
 export async function addressProblem(exec: Exec, address: string): Promise<string | undefined> {
   try {
     const device = await deviceFor(exec, address);
@@ -53,8 +57,8 @@ export class ClusterAddress {
   readonly #journal: Pick<JournalPort, 'log'>;
   #wanted: { readonly address: string; readonly untilMs: number } | undefined;
   #working = false;
-  /** The interface that has it. */
-  #on: { readonly address: string; readonly device: string } | undefined;
+  /** The address that is currently assigned, and its interface. */
+  #assigned: { readonly address: string; readonly device: string } | undefined;
   #problem = '';
 
   constructor(exec: Exec, journal: Pick<JournalPort, 'log'>) {
@@ -84,11 +88,11 @@ export class ClusterAddress {
 
   async #apply(address: string, untilMs: number): Promise<void> {
     const bits = address.includes(':') ? 128 : 32;
-    const device = this.#on?.address === address ? this.#on.device : await deviceFor(this.#exec, address);
-    // Rounded down: the kernel must not keep it for longer than the proof counts.
+    const device = this.#assigned?.address === address ? this.#assigned.device : await deviceFor(this.#exec, address);
+    // Rounded down: the kernel must not keep the address beyond `untilMs`.
     const seconds = Math.floor((untilMs - bootMs()) / 1000);
     if (seconds < 1) {
-      this.#on = undefined;
+      this.#assigned = undefined;
       // It may be gone already.
       await this.#exec(['ip', 'address', 'delete', `${address}/${bits}`, 'dev', device], {
         timeoutMs: CALL_TIMEOUT_MS,
@@ -98,16 +102,18 @@ export class ClusterAddress {
     const lifetime = ['valid_lft', String(seconds), 'preferred_lft', '0'];
     const nodad = bits === 128 ? ['nodad'] : [];
     await this.#run(['ip', 'address', 'replace', `${address}/${bits}`, 'dev', device, ...nodad, ...lifetime]);
-    if (this.#on?.address === address) return;
-    this.#on = { address, device };
+    if (this.#assigned?.address === address) return;
+    this.#assigned = { address, device };
     this.#journal.log('info', 'network.clusterAddress', { address, device });
-    void this.#tell(address, device);
-    for (const delayMs of TELL_AGAIN_MS) setTimeout(() => void this.#tell(address, device), delayMs).unref();
+    void this.#announce(address, device);
+    for (const delayMs of REANNOUNCE_MS) setTimeout(() => void this.#announce(address, device), delayMs).unref();
   }
 
-  /** Tells the neighbours who has the address now. Otherwise they ask the previous host for minutes. */
-  async #tell(address: string, device: string): Promise<void> {
-    if (this.#on?.address !== address || address.includes(':')) return;
+  /**
+   * Announces the address by gratuitous ARP. Otherwise the neighbours keep sending to the previous host for minutes.
+   */
+  async #announce(address: string, device: string): Promise<void> {
+    if (this.#assigned?.address !== address || address.includes(':')) return;
     await arping(this.#exec, ['-U', '-c', '1', '-I', device, address]).catch((error) =>
       this.#journal.log('warn', 'network.notAnnounced', { address, message: describeError(error) }),
     );

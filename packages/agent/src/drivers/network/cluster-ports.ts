@@ -4,7 +4,7 @@ import type { HostNetworks } from '@n3x/core/ports/networks';
 /** The NixOS module lets packets with this mark through the host's firewall. */
 const MARK = '0x6e3378';
 
-/** Rules by where they belong: before routing, after it, and at the host's input. */
+/** Returns the rules by hook: `to` comes before routing, `out` after it, and `input` at the host's input. */
 export function clusterPortRules({ clusterPorts = [], local }: HostNetworks): Record<'to' | 'out' | 'input', string[]> {
   const addresses = [...new Set(clusterPorts.map(({ address }) => address))];
   return {
@@ -12,7 +12,7 @@ export function clusterPortRules({ clusterPorts = [], local }: HostNetworks): Re
       const match = `ip daddr ${address} ${protocol} dport ${port} fib daddr type local`;
       // No program of the host may answer in the place of the VM.
       if (targets.length === 0) return `${match} drop`;
-      // Each rule takes its share of what the earlier ones have left.
+      // Round robin: each rule takes an equal share of the connections that the earlier rules have left.
       return targets.map((target, at) => {
         const share = at === targets.length - 1 ? '' : ` numgen inc mod ${targets.length - at} 0`;
         return `${match}${share} dnat ip to ${target.address}:${target.port}`;

@@ -9,21 +9,27 @@ import {
   type PublishedPort,
 } from '@n3x/core/ports/networks';
 import type { Exec } from '../../base/exec.ts';
-import { bare, ofFamily } from './addresses.ts';
+import { ofFamily, withoutPrefix } from './addresses.ts';
 import { isFree, outerAddresses } from './free-ports.ts';
-import { hindrance } from './other-firewalls.ts';
+import { findHindrance } from './other-firewalls.ts';
 import { call, run } from './programs.ts';
 import { GUEST_SETS, TABLE, tablesOf } from './tables.ts';
 
 const BRIDGE = `bridge ${TABLE}`;
 
-/** Input for `nft` that removes a table. The first line makes the second one right for a host without it. */
-function removal(family: string): string {
+/**
+ * Returns `nft` input that removes a table. It declares the table first, so that the deletion also works on a host
+ * without it.
+ */
+function removalScript(family: string): string {
   return `table ${family} ${TABLE}\ndelete table ${family} ${TABLE}\n`;
 }
 
-/** Input that empties the table of bridges, but keeps what the kernel has noted there, such as expected answers. */
-function clearing(chains: string, next: string): string | undefined {
+/**
+ * Returns `nft` input that empties the bridge table, but keeps the state that the kernel has recorded there, such as
+ * expected answers. Returns undefined if the table does not exist.
+ */
+function clearingScript(chains: string, next: string): string | undefined {
   const table = chains.split(/^(?=table )/m).find((part) => part.startsWith(`table ${BRIDGE} {`));
   if (table === undefined) return undefined;
   const old = [...table.matchAll(/chain (\w+) \{/g)].filter(([head]) => !next.includes(head));
@@ -45,14 +51,17 @@ export class Firewall {
     this.#exec = exec;
   }
 
-  /** Gives the host these tables. Returns why another firewall or program stops its guests, or undefined. */
+  /**
+   * Installs the tables for these networks, unless they are already current. Returns why another firewall or program
+   * blocks the host's guests, or undefined.
+   */
   async keep(all: HostNetworks): Promise<string | undefined> {
-    const taken = await this.#taken(all);
+    const taken = await this.#portsInUse(all);
     const wanted = { ...all, ports: all.ports.filter((port) => !taken.includes(port)) };
     const exec = this.#exec;
     const load = ['nft', '-f', '-'] as const;
     if (needsNothing(wanted)) {
-      await run(exec, load, removal('bridge') + removal('inet'));
+      await run(exec, load, removalScript('bridge') + removalScript('inet'));
       this.#ports = [];
       await this.#redirectFlows(wanted);
       return undefined;
@@ -66,16 +75,16 @@ export class Firewall {
       // A new n3xd leaves the flows of current tables alone.
       this.#clusterPorts = wanted.clusterPorts ?? [];
     } else {
-      const clear = clearing(chains, text);
+      const clear = clearingScript(chains, text);
       // This fails if the table has another form, for example from another version of n3xd.
-      const isDone = clear !== undefined && (await call(exec, load, clear + removal('inet') + text)).code === 0;
-      if (!isDone) await run(exec, load, removal('bridge') + removal('inet') + text);
+      const isDone = clear !== undefined && (await call(exec, load, clear + removalScript('inet') + text)).code === 0;
+      if (!isDone) await run(exec, load, removalScript('bridge') + removalScript('inet') + text);
       await this.#forgetFlows(isDone ? this.#ports : undefined, wanted);
       await this.#redirectFlows(wanted, !isDone);
     }
     this.#ports = wanted.ports;
     const [port] = taken;
-    if (port === undefined) return (await hindrance(exec, chains, wanted))?.message;
+    if (port === undefined) return (await findHindrance(exec, chains, wanted))?.message;
     const guest = allNetworks(all)
       .flatMap(({ guests }) => guests)
       .find(({ addresses }) => addresses.includes(port.address));
@@ -88,7 +97,10 @@ export class Firewall {
     return code === 0 && !stdout.includes(`table ${BRIDGE}\n`);
   }
 
-  /** The kernel treats a flow of UDP like its first packet, for as long as the client goes on. */
+  /**
+   * Deletes the UDP conntrack entries that the new rules make stale. The kernel treats a UDP flow like its first
+   * packet, for as long as the client keeps sending.
+   */
   async #forgetFlows(before: readonly PublishedPort[] | undefined, { ports, networks }: HostNetworks): Promise<void> {
     const used = networks.filter(({ guests }) => guests.length > 0);
     const addresses = [
@@ -96,7 +108,7 @@ export class Firewall {
       ...ofFamily(
         used.flatMap(({ own }) => own),
         'ipv4',
-      ).map(bare),
+      ).map(withoutPrefix),
     ];
     const changed = [...(before ?? []), ...ports].filter(
       (port) => port.protocol === 'udp' && isIn(before ?? [], port) !== isIn(ports, port),
@@ -119,7 +131,10 @@ export class Firewall {
     for (const flow of flows) await call(this.#exec, ['conntrack', '-D', '-p', 'udp', ...flow]);
   }
 
-  /** The same for the ports of the cluster's address. Flows to the remaining members of a set stay with them. */
+  /**
+   * Deletes stale UDP conntrack entries for the ports of the cluster's address. Flows to the remaining members of a set
+   * are kept.
+   */
   async #redirectFlows({ clusterPorts = [] }: HostNetworks, wereTablesLost = false): Promise<void> {
     const byFlow = (ports: readonly ClusterPort[]) =>
       new Map(ports.filter(({ protocol }) => protocol === 'udp').map((one) => [`${one.address}:${one.port}`, one]));
@@ -137,8 +152,11 @@ export class Firewall {
     }
   }
 
-  /** New ports that a program of the host has. A running VM can get more ports, and must not take the host's ssh. */
-  async #taken({ ports }: HostNetworks): Promise<PublishedPort[]> {
+  /**
+   * Returns the newly published ports that a program of the host already uses. A running VM can get more ports, and
+   * must not take over the host's ssh.
+   */
+  async #portsInUse({ ports }: HostNetworks): Promise<PublishedPort[]> {
     const taken: PublishedPort[] = [];
     for (const port of ports.filter((one) => !isIn(this.#ports, one))) {
       for (const address of outerAddresses()) {

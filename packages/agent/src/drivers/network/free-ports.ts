@@ -1,4 +1,4 @@
-/** Where this host can listen. */
+/** Finds this host's external addresses, and checks whether a port is free. */
 import { createSocket } from 'node:dgram';
 import { createServer } from 'node:net';
 import { networkInterfaces } from 'node:os';

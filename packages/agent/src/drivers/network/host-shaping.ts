@@ -1,6 +1,7 @@
 /**
- * The shaping port. nftables sends the packets of other hosts on a detour through two links of type ifb, which have the
- * queues. So the host's own links keep theirs. The addresses have a timeout, so the kernel ends the detour.
+ * Implements `ShapingPort`: shapes the traffic between this host and other hosts. nftables sends those packets on a
+ * "detour" through two links of type ifb, which have the queues. So the host's own links keep their queues. The peers'
+ * addresses have a timeout in nftables, so the kernel ends the shaping by itself.
  */
 import { assert } from '@n3x/core/base/assert';
 import { describeError } from '@n3x/core/base/errors';
@@ -13,11 +14,13 @@ import { batch, call, run } from './programs.ts';
 import { netemOf, shapingFailure } from './shaping.ts';
 
 const TABLE = 'n3x_shaping';
-const WAYS = [
+const DIRECTIONS = [
   { hook: 'ingress', peer: 'saddr', detour: 'n3shape-in' },
   { hook: 'egress', peer: 'daddr', detour: 'n3shape-out' },
 ] as const;
-/** A packet skips the hook when it returns from its detour. So all other chains must come first. */
+/**
+ * Priority of the chains. A packet skips the hook when it returns from its detour, so all other chains must come first.
+ */
 const LAST = 2 ** 31 - 1;
 
 const routesSchema = z.array(z.looseObject({ dev: z.string() }));
@@ -37,7 +40,7 @@ async function routesTo(exec: Exec, peers: readonly string[]): Promise<Map<strin
   return routes;
 }
 
-/** The names of the sets end with the index of the order. */
+/** Returns the nftables table for an order. The names of its sets end with the index of the order. */
 function tableOf({ index, forMs }: Begin, routes: ReadonlyMap<string, string>): string {
   assert(forMs >= SHAPING_MIN_MS, 'a timeout of 0 would never end');
   const timeout = `${Math.floor(forMs / 1000)}s${forMs % 1000}ms`;
@@ -50,10 +53,10 @@ function tableOf({ index, forMs }: Begin, routes: ReadonlyMap<string, string>): 
       `set ${ip}_${index} { type ${type}; timeout ${timeout}; elements = { ${peers.join(', ')} }; }`,
   );
   const chains = [...new Set(routes.values())].flatMap((device, at) =>
-    WAYS.flatMap(({ hook, peer, detour }) => [
+    DIRECTIONS.flatMap(({ hook, peer, detour }) => [
       `chain ${hook}_${at} {`,
       `type filter hook ${hook} device "${device}" priority ${LAST};`,
-      // An admin may come through another host.
+      // Never shape ssh, because an admin may connect through another host.
       'tcp sport 22 accept',
       'tcp dport 22 accept',
       ...families.map(({ ip }) => `${ip} ${peer} @${ip}_${index} fwd to "${detour}"`),
@@ -64,7 +67,7 @@ function tableOf({ index, forMs }: Begin, routes: ReadonlyMap<string, string>): 
 }
 
 function isDetour(name: string): boolean {
-  return WAYS.some(({ detour }) => detour === name);
+  return DIRECTIONS.some(({ detour }) => detour === name);
 }
 
 async function detours(exec: Exec): Promise<string[]> {
@@ -73,7 +76,7 @@ async function detours(exec: Exec): Promise<string[]> {
 }
 
 async function end(exec: Exec): Promise<void> {
-  // The table goes first: without its detours, it would drop the packets.
+  // Delete the table first: without its detours, it would drop the packets.
   await run(exec, ['nft', `add table netdev ${TABLE}; delete table netdev ${TABLE}`]);
   await batch(
     exec,
@@ -86,7 +89,7 @@ async function begin(exec: Exec, action: Begin): Promise<void> {
   const routes = await routesTo(exec, action.peers);
   if (routes.size === 0) throw new Error('it finds no route to an IP address of a host on another machine');
   await end(exec);
-  const links = WAYS.flatMap(({ detour }) => [
+  const links = DIRECTIONS.flatMap(({ detour }) => [
     `link add name ${detour} type ifb`,
     `link set dev ${detour}${WITHOUT_ADDRESS}`,
     `link set dev ${detour} up`,
@@ -95,7 +98,7 @@ async function begin(exec: Exec, action: Begin): Promise<void> {
   await batch(
     exec,
     ['tc'],
-    WAYS.map(({ detour }) => `qdisc replace dev ${detour} root ${netemOf(action.links)}`),
+    DIRECTIONS.map(({ detour }) => `qdisc replace dev ${detour} root ${netemOf(action.links)}`),
   );
   // One transaction starts the shaping and its time limit.
   await run(exec, ['nft', '-f', '-'], tableOf(action, routes)).catch((cause) => {
@@ -107,7 +110,7 @@ async function begin(exec: Exec, action: Begin): Promise<void> {
 export async function shapeHost(exec: Exec, action: ShapingAction): Promise<number | undefined> {
   if (action.type === 'begin') await begin(exec, action);
   if (action.type === 'end') await end(exec);
-  if ((await detours(exec)).length < WAYS.length) return undefined;
+  if ((await detours(exec)).length < DIRECTIONS.length) return undefined;
   const { nftables } = rulesetSchema.parse(JSON.parse(await run(exec, ['nft', '--json', 'list', 'ruleset', 'netdev'])));
   const found = nftables.find(({ set }) => set?.table === TABLE && (set.elem ?? []).length > 0)?.set;
   return found && Number(found.name.split('_')[1]);

@@ -1,19 +1,22 @@
-/** Connects the guests of networks on the host's own bridges, and tells the switches where they are. */
+/**
+ * Connects guests to LANs, and announces their MACs to the switches. A LAN is a network on a bridge that the host has
+ * without n3x.
+ */
 import { describeError } from '@n3x/core/base/errors';
 import type { BlockedNetwork } from '@n3x/core/model/network/bridge';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { GuestLink, HostLan } from '@n3x/core/ports/networks';
 import type { Exec } from '../../base/exec.ts';
-import { filters, nativeVlan, readPortVlans, vlanProblem } from './bridge-vlans.ts';
-import { type Announcement, announce, bridgeOf, looseGuests, portCommands } from './lan-links.ts';
+import { filtersVlans, nativeVlan, readPortVlans, vlanProblem } from './bridge-vlans.ts';
+import { type Announcement, announce, bridgeOf, portCommands, unconnectedGuests } from './lan-links.ts';
 import { type FoundLinks, isTap, type Link, type Maker } from './links.ts';
 import { batch } from './programs.ts';
 import { isTagged, masterOf, switchCommands, tapMembership, vethMemberships, vlanCommands } from './vlan-switch.ts';
 
-/** Announcements at the same time. Each needs a port of a bridge, and a program. */
+/** Maximum number of concurrent announcements. Each needs a port of a bridge, and a process. */
 const PARALLEL = 64;
 
-/** What the driver lends to the connector. */
+/** What the connector needs from the network driver. */
 export interface ConnectorOptions {
   readonly exec: Exec;
   readonly maker: Maker;
@@ -22,17 +25,20 @@ export interface ConnectorOptions {
   readonly changeTaps: (commands: readonly string[], program: 'ip' | 'bridge') => Promise<void>;
 }
 
-/** A router still serves the other VLANs of a trunk that is blocked in part, so it must start. */
+/**
+ * A network whose VLANs do not get through. With `isPartial`, only some VLANs of a trunk are blocked. A router VM must
+ * then still start, to serve the others.
+ */
 type Blocked = BlockedNetwork & { readonly isPartial?: boolean };
 
-/** Switches learn a MAC for each VLAN on its own. */
+/** Returns one announcement for each VLAN of a guest, because switches learn a MAC separately for each VLAN. */
 function announcementsOf(lan: HostLan, bridge: Link, { mac }: GuestLink): Announcement[] {
   if (!isTagged(lan)) return [{ bridge, mac }];
   const { untagged, tagged } = tapMembership(lan);
   return [untagged ?? [], tagged].flat().map((vlan) => ({ bridge, mac, vlan }));
 }
 
-/** The networks on the bridges of one host. */
+/** Connects the LANs of one host. */
 export class LanConnector {
   readonly #options: ConnectorOptions;
   /** The taps on trunks whose guests were still on another host at the last call. */
@@ -42,20 +48,23 @@ export class LanConnector {
     this.#options = options;
   }
 
-  /** Changes what differs, and notes the problems of single networks. Returns those whose VLANs do not get through. */
+  /**
+   * Connects all guests that are not connected yet, and adds the problems of single networks to `problems`. Returns the
+   * networks whose VLANs do not get through.
+   */
   async connect(found: FoundLinks, lans: readonly HostLan[], problems: Map<string, string>): Promise<BlockedNetwork[]> {
-    const news: Announcement[] = [];
+    const announcements: Announcement[] = [];
     const blocked: Blocked[] = [];
     const usable = new Map<Link, HostLan[]>();
     for (const lan of lans) {
       const bridge = bridgeOf(found, lan);
       if (typeof bridge === 'string') problems.set(lan.name, bridge);
       else if (isTagged(lan)) usable.set(bridge, [...(usable.get(bridge) ?? []), lan]);
-      else news.push(...(await this.#connectUntagged(found, lan, bridge)));
+      else announcements.push(...(await this.#connectUntagged(found, lan, bridge)));
     }
     for (const [bridge, tagged] of usable) {
       try {
-        blocked.push(...(await this.#connectVlans(found, bridge, tagged, news)));
+        blocked.push(...(await this.#connectVlans(found, bridge, tagged, announcements)));
       } catch (error) {
         const why = `it cannot connect VLANs to ${bridge.ifname} (${describeError(error)})`.slice(0, 256);
         const wayOut = 'correct that, or use a kernel with veth and CONFIG_BRIDGE_VLAN_FILTERING';
@@ -66,14 +75,14 @@ export class LanConnector {
       if (!isPartial) problems.set(network, `${why}: ${wayOut}`);
     const onTrunks = lans.flatMap(({ trunk, guests }) => (trunk ? guests : []));
     this.#awaited = new Set(onTrunks.filter(({ isIncoming }) => isIncoming).map(({ tap }) => tap));
-    await this.#announce(news);
+    await this.#announce(announcements);
     return blocked.map(({ network, why, wayOut }) => ({ network, why, wayOut }));
   }
 
-  /** Makes the taps of a network ports of `bridge`. Returns what switches must hear. */
+  /** Attaches the taps of a network to `bridge`. Returns the announcements to send. */
   async #plug(found: FoundLinks, lan: HostLan, bridge: Link): Promise<Announcement[]> {
     const { maker, changeTaps } = this.#options;
-    const loose = looseGuests(found, lan, bridge, maker);
+    const loose = unconnectedGuests(found, lan, bridge, maker);
     await changeTaps(
       loose.flatMap(({ tap }) => portCommands(tap, bridge, maker)),
       'ip',
@@ -84,12 +93,15 @@ export class LanConnector {
       .flatMap((guest) => announcementsOf(lan, bridge, guest));
   }
 
-  /** A bridge that filters without a default PVID puts a new port on no VLAN. A tap keeps those that the bridge's owner gives it. */
+  /**
+   * Connects the guests of a LAN without VLAN tags. A bridge that filters without a default PVID puts a new port on no
+   * VLAN, so such a tap is put on the native VLAN. A tap keeps any VLANs that the bridge's owner has given it.
+   */
   async #connectUntagged(found: FoundLinks, lan: HostLan, bridge: Link): Promise<Announcement[]> {
     const { exec, maker, changeTaps } = this.#options;
     const news = await this.#plug(found, lan, bridge);
     const taps = lan.guests.map(({ tap }) => tap).filter((tap) => isTap(found.links.get(tap), maker));
-    if (taps.length === 0 || !filters(bridge) || bridge.linkinfo?.info_data?.vlan_default_pvid !== 0) return news;
+    if (taps.length === 0 || !filtersVlans(bridge) || bridge.linkinfo?.info_data?.vlan_default_pvid !== 0) return news;
     const vlans = await readPortVlans(exec);
     const vlan = nativeVlan(found, vlans, bridge);
     if (vlan === undefined) return news;
@@ -101,7 +113,10 @@ export class LanConnector {
     return news.map((one) => ({ ...one, vlan }));
   }
 
-  /** Guests also get their VLANs if the bridge does not carry them, since they still reach each other. */
+  /**
+   * Connects the guests of the tagged LANs on one bridge, and returns the blocked networks. Guests get their VLANs even
+   * if the bridge does not carry them, since they can still reach each other.
+   */
   async #connectVlans(
     found: FoundLinks,
     bridge: Link,

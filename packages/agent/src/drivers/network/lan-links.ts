@@ -18,9 +18,9 @@ import { batch, call } from './programs.ts';
 import { isOfSwitch, masterOf, vlanCommands } from './vlan-switch.ts';
 
 /** The names of the short-lived ports that announce a guest begin like this. */
-export const HERALD = `${LINK_PREFIX}say`;
+export const ANNOUNCER_PREFIX = `${LINK_PREFIX}say`;
 /** The dummy address of RFC 7600, which no machine has. */
-const NOBODY = '192.0.0.8';
+const DUMMY_ADDRESS = '192.0.0.8';
 
 /** The host's bridges that n3xd has not made. Undefined if `ip` is missing or fails. */
 export async function listBridges(exec: Exec): Promise<string[] | undefined> {
@@ -40,7 +40,10 @@ export function bridgeOf(found: FoundLinks, { bridge }: HostLan): Link | string 
   return isUp(link) ? link : `its bridge ${bridge} is down: bring it up`;
 }
 
-/** Adds the addresses that this host has on the bridge and its VLANs. The cluster may know it by others. */
+/**
+ * Returns the LAN with this host's addresses on the bridge and its VLANs added to `hosts`. The cluster may know the
+ * host only by other addresses.
+ */
 export function withOwnAddresses(found: FoundLinks, lan: HostLan): HostLan {
   const own = [...found.links.values()]
     .filter(({ ifname, link, linkinfo }) => (linkinfo?.info_kind === 'vlan' ? link : ifname) === lan.bridge)
@@ -48,8 +51,8 @@ export function withOwnAddresses(found: FoundLinks, lan: HostLan): HostLan {
   return { ...lan, hosts: [...new Set([...lan.hosts, ...own])] };
 }
 
-/** The guests whose taps exist, and are not connected as they must be. */
-export function looseGuests(found: FoundLinks, { guests }: HostLan, bridge: Link, maker: Maker): GuestLink[] {
+/** Returns the guests whose taps exist, but are down or have the wrong bridge, MAC or MTU. */
+export function unconnectedGuests(found: FoundLinks, { guests }: HostLan, bridge: Link, maker: Maker): GuestLink[] {
   return guests.filter(({ tap }) => {
     const link = found.links.get(tap);
     if (!isTap(link, maker)) return false;
@@ -57,7 +60,10 @@ export function looseGuests(found: FoundLinks, { guests }: HostLan, bridge: Link
   });
 }
 
-/** Commands for `ip -batch` that make a link a port. The bridge would also take a lower MTU from it. */
+/**
+ * Commands for `ip -batch` that make a link a port of a bridge. They set the link's MTU first, because the bridge would
+ * adopt a lower one.
+ */
 export function portCommands(name: string, { ifname, mtu }: Link, { mark }: Maker): string[] {
   return [
     `link set dev ${name} address ${PORT_MAC} mtu ${mtu} alias ${mark}`,
@@ -65,10 +71,13 @@ export function portCommands(name: string, { ifname, mtu }: Link, { mark }: Make
   ];
 }
 
-/** Commands that take out the ports of n3xd which belong to no guest any more. No rule would hold them back. */
+/**
+ * Commands that remove the bridge ports of n3xd which no longer belong to a guest. No firewall rule would restrict
+ * them.
+ */
 export function leftoverCommands(found: FoundLinks, { lans = [] }: HostNetworks, maker: Maker): string[] {
   return [...found.links].flatMap(([name, link]) => {
-    if (name.startsWith(HERALD)) return `link delete dev ${name}`;
+    if (name.startsWith(ANNOUNCER_PREFIX)) return `link delete dev ${name}`;
     const { master = LINK_PREFIX, ifalias } = link;
     if (!isTap(link, maker) || ifalias !== maker.mark || isOfSwitch(name)) return [];
     if (master.startsWith(LINK_PREFIX) && !isOfSwitch(master)) return [];
@@ -85,8 +94,9 @@ export interface Announcement {
 }
 
 /**
- * Sends a broadcast with the MAC of a guest, so that switches learn its new port even if the guest is silent. It comes from
- * a separate port, so the host's bridge forgets the old way too. `slot` tells calls at the same time apart.
+ * Sends a broadcast with the MAC of a guest, so that switches learn its new port even if the guest is silent. It is
+ * sent from a temporary port, so that the host's bridge also forgets the old port. `slot` gives concurrent calls
+ * different link names.
  */
 export async function announce(
   exec: Exec,
@@ -94,7 +104,7 @@ export async function announce(
   slot: number,
   maker: Maker,
 ): Promise<void> {
-  const port = `${HERALD}${slot}`;
+  const port = `${ANNOUNCER_PREFIX}${slot}`;
   const sender = `${LINK_PREFIX}as${slot}`;
   try {
     await batch(
@@ -110,7 +120,7 @@ export async function announce(
     );
     await batch(exec, ['bridge'], vlanCommands(port, [], { untagged: vlan, tagged: [] }));
     // The bridge may take a second to see the carrier of a new port.
-    await arping(exec, ['-D', '-c', '2', '-I', sender, NOBODY]);
+    await arping(exec, ['-D', '-c', '2', '-I', sender, DUMMY_ADDRESS]);
   } finally {
     await call(exec, ['ip', 'link', 'delete', 'dev', port]);
   }

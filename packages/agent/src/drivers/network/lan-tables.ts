@@ -1,33 +1,43 @@
 /**
- * The firewall for guests on bridges of the host. It judges only packets from and to their taps. It also notes their
- * addresses in two sets, so n3xd needs no agent in the guest and reads none of its packets.
+ * The firewall rules for guests on the host's own bridges (LANs). They filter only packets from and to the guests'
+ * taps. They also record the guests' addresses in two sets, so n3xd needs no agent in the guest and reads none of its
+ * packets.
  */
 import { FAMILIES } from '@n3x/core/model/network/ip';
 import type { HostLan } from '@n3x/core/ports/networks';
 import { ofFamily } from './addresses.ts';
-import { HERALD } from './lan-links.ts';
+import { ANNOUNCER_PREFIX } from './lan-links.ts';
 import { anyOf, asNumber, chain, HEADER, OFFERED, portMatches, TARGET } from './rules.ts';
 
-/** Sets of tap and address: from answers of DHCP servers, and from the ARP packets of guests. */
+/**
+ * Names of the two sets of (tap, address) pairs. Leases come from the answers of DHCP servers, claims from the ARP
+ * packets of guests.
+ */
 export const LEASES = 'leases';
 export const CLAIMS = 'claims';
 /** The MAC of the client in a DHCP message (RFC 2131). */
 const CLIENT = '@th,288,48';
-/** A second server's offer may come after the lease. The type of a message is usually its first option (RFC 2132, 9.6). */
+/**
+ * Excludes DHCP offers, because a second server's offer may come after the lease. The type of a message is usually its
+ * first option (RFC 2132, 9.6).
+ */
 const NO_OFFER = '@th,1984,24 != 0x350102';
 
-/** Spanning tree and other messages to switches. */
+/** Drops spanning tree and other messages to switches. */
 const TO_SWITCHES = 'ether daddr & ff:ff:ff:ff:ff:f0 == 01:80:c2:00:00:00 drop';
 /** The sender's address in ARP (RFC 826), and the message of ICMPv6 that answers in neighbour discovery (RFC 4861). */
 const ARP_SENDER = '@nh,112,32';
 const NEIGHBOUR_ADVERT = 'meta l4proto 58 @th,0,8 136';
 
-/** One line for each IP version in which hosts have addresses. */
+/** Rules that apply `verdict` to packets from the hosts' addresses, one for each IP version. */
 function fromHosts({ hosts }: HostLan, verdict: string): string[] {
   return FAMILIES.flatMap((family) => anyOf(`${HEADER[family]} saddr`, ofFamily(hosts, family), verdict));
 }
 
-/** Each tap has its own limits here and below, so that no guest can fill a set. */
+/**
+ * Rules for packets from ordinary guests: they drop spoofed ones, and record the addresses that guests claim. Each tap
+ * has its own rate limit, here and for leases, so that no guest can fill a set.
+ */
 function fromGuests(lan: HostLan): string[] {
   return [
     'iifname . ether saddr != @macs drop',
@@ -47,14 +57,17 @@ function fromGuests(lan: HostLan): string[] {
   ];
 }
 
-/** A router serves DHCP, and forwards packets with any address. It still cannot take the address of a host. */
+/**
+ * Rules for packets from guests on a trunk, which are routers. A router may serve DHCP, and forward packets with any
+ * address. It still cannot take the address of a host.
+ */
 function fromRouters({ hosts }: HostLan): string[] {
   return [
     // The switch checks only the outer tag, and may remove it.
     'vlan type { 8021q, 8021ad } drop',
     'ether type 8021ad drop',
     TO_SWITCHES,
-    // nft's own words for these fields do not match behind a tag.
+    // Raw offsets, because nft's names for these fields do not match behind a VLAN tag.
     ...anyOf(`meta protocol arp ${ARP_SENDER}`, ofFamily(hosts, 'ipv4').map(asNumber), 'drop'),
     ...ofFamily(hosts, 'ipv6').map((one) => `${NEIGHBOUR_ADVERT} ${TARGET} ${asNumber(one)} drop`),
   ];
@@ -79,14 +92,14 @@ function toGuests(lan: HostLan): string[] {
 /** Sets and chains for the table of bridges. */
 export function lanRules(lans: readonly HostLan[]): string[] {
   if (lans.length === 0) return [];
-  const closed = lans.filter(({ allowed }) => allowed !== undefined);
+  const restricted = lans.filter(({ allowed }) => allowed !== undefined);
   const atTaps = (side: string, { guests }: HostLan, verdict: string) =>
     anyOf(
       side,
       guests.map(({ tap }) => `"${tap}"`),
       verdict,
     );
-  const judged = closed.flatMap((lan) => [
+  const judged = restricted.flatMap((lan) => [
     ...atTaps('oifname', lan, `goto to_lan${lans.indexOf(lan)}`),
     ...atTaps('iifname', lan, 'goto allowed'),
   ]);
@@ -100,22 +113,22 @@ export function lanRules(lans: readonly HostLan[]): string[] {
     `  set ${LEASES} { typeof oifname . ${OFFERED}; flags dynamic, timeout; timeout 1h; size 65536; }`,
     `  set ${CLAIMS} { type ifname . ipv4_addr; flags dynamic, timeout; timeout 2m; size 65536; }`,
     ...lans.flatMap((lan) => chain(`from_lan${lans.indexOf(lan)}`, lan.trunk ? fromRouters(lan) : fromGuests(lan))),
-    ...closed.flatMap((lan) => chain(`to_lan${lans.indexOf(lan)}`, toGuests(lan))),
+    ...restricted.flatMap((lan) => chain(`to_lan${lans.indexOf(lan)}`, toGuests(lan))),
     ...chain('leased', leases),
     ...chain(
       'lans_in',
       lans.flatMap((lan) => atTaps('iifname', lan, `goto from_lan${lans.indexOf(lan)}`)),
       'filter hook prerouting priority -200',
     ),
-    // Also what the host sends, or it would route packets past the rules.
+    // Also filter what the host sends, or it would route packets past the rules.
     ...['forward', 'input', 'output'].flatMap((hook) =>
       chain(`lans_${hook}`, judged, `filter hook ${hook} priority 0`),
     ),
     ...chain(
       'lans_out',
       [
-        // The host would answer there, with the MAC of a guest.
-        `oifname "${HERALD}*" drop`,
+        // Send nothing to the ports that announce guests. The host would answer there, with the MAC of a guest.
+        `oifname "${ANNOUNCER_PREFIX}*" drop`,
         // The bridge also floods the other VLANs of its uplink, and some guests ignore tags. Id 0 only gives a priority.
         ...lans.flatMap((lan) => (lan.trunk ? [] : atTaps('oifname', lan, 'vlan id != 0 drop'))),
         `ether type ip udp sport 67 udp dport 68 ${OFFERED} != 0 ${NO_OFFER} goto leased`,

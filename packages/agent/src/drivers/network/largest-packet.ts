@@ -1,13 +1,13 @@
-/** Measures which packets arrive at another host. */
+/** Measures the path MTU to another host with ping. */
 
 import { N3xError } from '@n3x/core/base/errors';
 import type { Exec } from '../../base/exec.ts';
 import { parseLinks } from './links.ts';
 import { call } from './programs.ts';
 
-/** A packet of this size arrives wherever any does. */
+/** A packet of this size arrives if the host is reachable at all. */
 const SMALL = 200;
-/** How exact the result is, in bytes. */
+/** Precision of the result, in bytes. */
 const STEP = 10;
 /** Headers of a ping, in bytes, by IP version. */
 const HEADERS = { ipv4: 28, ipv6: 48 } as const;
@@ -39,7 +39,7 @@ export async function largestPacket(
   return good;
 }
 
-/** The link of this host that has an address, with its largest packet in bytes. Undefined if that cannot be found out. */
+/** Returns the name and MTU of the link of this host that has `address`. Undefined if it cannot be found. */
 export async function linkWith(exec: Exec, address: string): Promise<{ name: string; mtu: number } | undefined> {
   const { code, stdout } = await call(exec, ['ip', '-json', 'address', 'show']);
   if (code !== 0) return undefined;

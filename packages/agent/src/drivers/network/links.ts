@@ -1,6 +1,7 @@
 /**
- * The links of a host's networks: a bridge with the taps of the guests, and a VXLAN or VLAN to the other hosts. Compares what the
- * host has with what it must have. Links that n3xd made have its mark as their alias, and no others are touched.
+ * The links of a host's networks: a bridge with the taps of the guests, and a VXLAN or VLAN to the other hosts.
+ * Compares the existing links with the wanted ones, and returns commands for the difference. n3xd sets the alias of its
+ * links to a "mark" that identifies it, and touches no other links.
  */
 
 import { existsSync } from 'node:fs';
@@ -8,7 +9,7 @@ import { overlaps, parseSubnet } from '@n3x/core/model/network/ip';
 import { TRUNK_VLANS_MAX, type Trunk } from '@n3x/core/model/network/trunk';
 import type { HostNetwork, HostNetworks } from '@n3x/core/ports/networks';
 import { z } from 'zod';
-import { sharedOf } from './addresses.ts';
+import { sharedAddresses } from './addresses.ts';
 
 /** UDP port of the VXLANs. It is not the usual one, so that a host may have others. */
 export const VXLAN_PORT = 7421;
@@ -16,9 +17,13 @@ export const VXLAN_PORT = 7421;
 export const LINK_PREFIX = 'n3-';
 /** The setting for a link that needs no IPv6 address. A kernel without IPv6 would refuse it. */
 export const WITHOUT_ADDRESS = existsSync('/proc/sys/net/ipv6') ? ' addrgenmode none' : '';
-/** A bridge without a fixed MAC takes the lowest of its ports, and the host would lose its lease. This is the highest. */
+/**
+ * The MAC for ports of a bridge: the highest possible. A bridge without a fixed MAC adopts the lowest MAC of its ports,
+ * and the host would then lose its DHCP lease.
+ */
 export const PORT_MAC = 'fe:ff:ff:ff:ff:ff';
-const EVERYONE = '00:00:00:00:00:00';
+/** The MAC of the forwarding entries to which a VXLAN floods broadcasts and unknown frames. */
+const FLOOD_MAC = '00:00:00:00:00:00';
 
 /** The parts of `ip -json -details address show` that matter. */
 export const linksSchema = z.array(
@@ -66,17 +71,17 @@ export const forwardsSchema = z.array(
 /** A network interface, as `ip -json address show` describes it. */
 export type Link = z.infer<typeof linksSchema>[number];
 
-/** The links of a host by name, and where each VXLAN sends frames for everyone. */
+/** The links of a host by name, and the peers to which each VXLAN floods frames. */
 export interface FoundLinks {
   readonly links: ReadonlyMap<string, Link>;
   readonly peers: ReadonlyMap<string, ReadonlySet<string>>;
 }
 
-/** Reads what `ip` and `bridge` printed. Throws when that is not what they print. */
+/** Parses the JSON output of `ip` and `bridge`. Throws if it has an unexpected form. */
 export function parseLinks(links: string, forwards: string): FoundLinks {
   const peers = new Map<string, Set<string>>();
   for (const { mac, ifname = '', dst } of forwardsSchema.parse(JSON.parse(forwards || '[]'))) {
-    if (mac !== EVERYONE || dst === undefined) continue;
+    if (mac !== FLOOD_MAC || dst === undefined) continue;
     peers.set(ifname, (peers.get(ifname) ?? new Set()).add(dst));
   }
   const all = linksSchema.parse(JSON.parse(links || '[]'));
@@ -108,9 +113,9 @@ export function trunkOf(found: FoundLinks, named: string, { mark }: Maker): Trun
   return { name, state: isWorking ? 'up' : 'down', mtu, vlans: vlans.slice(0, TRUNK_VLANS_MAX) };
 }
 
-/** Who makes the links. */
+/** The identity under which this n3xd creates links. */
 export interface Maker {
-  /** Alias of its links. */
+  /** The alias that marks its links. */
   readonly mark: string;
   /** MAC of the host on its bridges. A bridge without a fixed MAC changes it with its ports. */
   readonly mac: string;
@@ -124,12 +129,12 @@ export function isUp(link: Link): boolean {
 }
 
 /**
- * The host's addresses. Its own come first, because Linux uses the first one as the source for guests. With the gateway
- * as the source, a guest elsewhere would answer to its own host.
+ * Commands that give a bridge the host's addresses. Its own come first, because Linux uses the first one as the source
+ * for packets to guests. With the gateway as the source, a guest on another host would answer to that host.
  */
 function addressCommands(bridge: string, link: Link | undefined, network: HostNetwork): string[] {
   const { own, external } = network;
-  const wanted = [...own, ...sharedOf(network)];
+  const wanted = [...own, ...sharedAddresses(network)];
   const has = (link?.addr_info ?? [])
     .filter(({ scope }) => scope !== 'link')
     .map(({ local, prefixlen }) => `${local}/${prefixlen}`);
@@ -137,12 +142,13 @@ function addressCommands(bridge: string, link: Link | undefined, network: HostNe
   return [false, true].flatMap((isIpv6) => {
     const now = ofVersion(has, isIpv6);
     const next = ofVersion(wanted, isIpv6);
-    // Linux lists IPv6 addresses in another order, and chooses by other rules.
+    // Order does not matter for IPv6: Linux lists those addresses in a different order, and chooses the source by other
+    // rules.
     const isSame = isIpv6 ? now.toSorted().join() === next.toSorted().join() : now.join() === next.join();
     if (isSame) return [];
     const flags = `${isIpv6 ? ' nodad' : ''}${external === undefined ? '' : ' noprefixroute'}`;
     return [
-      // When the first one goes, Linux removes the others of its subnet too.
+      // Delete in reverse order: with the first address, Linux would also remove the others of its subnet.
       ...now.toReversed().map((address) => `address delete ${address} dev ${bridge}`),
       ...next.map(
         (address) => `address add ${address} dev ${bridge}${flags}${own.includes(address) ? '' : ' preferred_lft 0'}`,
@@ -189,7 +195,10 @@ function uplinkCommands(found: FoundLinks, network: HostNetwork, over: string, m
   return commands;
 }
 
-/** An address of another link of the host that is on the network's subnets: its bridge would cut that link off. */
+/**
+ * Returns an address of another link of the host that overlaps the network's subnets. The network's bridge would cut
+ * that link off.
+ */
 export function overlapOf(found: FoundLinks, { subnets }: HostNetwork): string | undefined {
   const wanted = subnets.flatMap((text) => parseSubnet(text) ?? []);
   for (const link of found.links.values()) {
@@ -204,7 +213,7 @@ export function overlapOf(found: FoundLinks, { subnets }: HostNetwork): string |
   return undefined;
 }
 
-/** A link with a name of n3xd that somebody else made; undefined if no such link exists. */
+/** Returns the name of a link that the network needs, if somebody else has already created a link of that name. */
 export function foreignLink(found: FoundLinks, network: HostNetwork, { mark }: Maker): string | undefined {
   return Object.values(namesOf(network)).find((name) => {
     const link = found.links.get(name);
@@ -227,7 +236,7 @@ export function linkCommands(
   return commands;
 }
 
-/** Whether a guest can be behind this link. A flake may name anything, also the host's own network card. */
+/** Whether a link is of a kind that a guest may use. A flake may name any link, even the host's own network card. */
 export function isTap(link: Link | undefined, { guestKinds = ['tun'] }: Maker): link is Link {
   return guestKinds.includes(link?.linkinfo?.info_kind ?? '');
 }
@@ -243,7 +252,7 @@ export function tapCommands(found: FoundLinks, network: HostNetwork, maker: Make
   });
 }
 
-/** The same to disconnect taps that belong to no guest any more. No firewall rule would hold them back. */
+/** Commands that disconnect taps which no longer belong to a guest. No firewall rule would restrict them. */
 export function strayCommands(found: FoundLinks, { networks }: HostNetworks, maker: Maker): string[] {
   const taps = new Set(networks.flatMap(({ guests }) => guests.map(({ tap }) => tap)));
   return [...found.links]
@@ -255,15 +264,15 @@ export function strayCommands(found: FoundLinks, { networks }: HostNetworks, mak
     .map(([name]) => `link set dev ${name} nomaster`);
 }
 
-/** Commands for `bridge -batch` that send frames for everyone to all other hosts, and to nobody else. */
+/** Commands for `bridge -batch` that make the VXLAN flood frames to all other hosts, and to nobody else. */
 export function peerCommands(found: FoundLinks, network: HostNetwork, peers: readonly string[]): string[] {
   const { uplink } = namesOf(network);
   const has = found.peers.get(uplink) ?? new Set();
   return [
-    ...peers.filter((peer) => !has.has(peer)).map((peer) => `fdb append ${EVERYONE} dev ${uplink} dst ${peer}`),
+    ...peers.filter((peer) => !has.has(peer)).map((peer) => `fdb append ${FLOOD_MAC} dev ${uplink} dst ${peer}`),
     ...[...has]
       .filter((peer) => !peers.includes(peer))
-      .map((peer) => `fdb delete ${EVERYONE} dev ${uplink} dst ${peer}`),
+      .map((peer) => `fdb delete ${FLOOD_MAC} dev ${uplink} dst ${peer}`),
   ];
 }
 

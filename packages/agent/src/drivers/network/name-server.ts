@@ -1,4 +1,4 @@
-/** Runs the name and address server of a host: one dnsmasq for all networks. It keeps running when n3xd ends. */
+/** Runs the DNS and DHCP server of a host: one dnsmasq for all networks. It keeps running when n3xd ends. */
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
@@ -12,7 +12,7 @@ import { type NameFiles, type NamePlaces, nameFiles } from './names.ts';
 
 const START_TIMEOUT_MS = 10_000;
 const NAME_PORT = 53;
-/** The server starts afresh when so many guests have left. It has room for 1,000 leases. */
+/** The server is restarted when more reservations than this have ended. It holds at most 1,000 leases. */
 const FORMER_MAX = 256;
 
 /** The server in one directory. */
@@ -37,7 +37,10 @@ export class NameServer {
     this.#exec = exec;
   }
 
-  /** Makes the server know these networks. Rejects when it cannot run. */
+  /**
+   * Updates the server's files for these networks, and starts, reloads or restarts it as needed. Rejects when it cannot
+   * run.
+   */
   async keep(networks: HostNetworks): Promise<void> {
     if (this.#isPortTaken) this.#isPortTaken = !(await canServeNames(networks));
     await this.#serve(networks);
@@ -47,12 +50,12 @@ export class NameServer {
     const files = nameFiles(networks, { ...this.#places, isPortTaken: this.#isPortTaken });
     // Its user must be able to read them.
     await mkdir(this.#directory, { recursive: true, mode: 0o755 });
-    const isOther = await this.#write('config', files);
+    const isConfigChanged = await this.#write('config', files);
     const isStale = await this.#noteFormer(files);
-    const hasNews = [await this.#write('hosts', files), await this.#write('reservations', files)].includes(true);
+    const needsReload = [await this.#write('hosts', files), await this.#write('reservations', files)].includes(true);
     const pid = await this.#pid();
-    if (pid !== undefined && !isOther && !isStale) {
-      if (hasNews) signalProcess(pid, 'SIGHUP');
+    if (pid !== undefined && !isConfigChanged && !isStale) {
+      if (needsReload) signalProcess(pid, 'SIGHUP');
       return;
     }
     await this.#end();
@@ -71,8 +74,9 @@ export class NameServer {
   }
 
   /**
-   * Notes the reservations that have ended since the server's start. It remembers their leases, and would refuse such
-   * an address to the next guest. Returns whether it needs a restart for that, during which lookups fail.
+   * Records the reservations that have ended since the server's start, in the file `former`. dnsmasq remembers their
+   * leases, and would refuse such an address to the next guest. Returns whether it must be restarted to forget them.
+   * Lookups fail during a restart.
    */
   async #noteFormer({ reservations, hosts }: NameFiles): Promise<boolean> {
     const known = (await textOf(this.#places.reservations)) + (await textOf(join(this.#directory, 'former')));
@@ -115,8 +119,8 @@ export class NameServer {
     });
     if (code === 0) return;
     if (spawnError === 'ENOENT') throw new Error('n3xd does not find dnsmasq on this host');
-    const said = (await textOf(errors)) || stderr;
-    throw new Error(said.trim().split('\n').at(-1) || `dnsmasq: exit code ${code}`);
+    const errorText = (await textOf(errors)) || stderr;
+    throw new Error(errorText.trim().split('\n').at(-1) || `dnsmasq: exit code ${code}`);
   }
 
   async #end(): Promise<void> {
@@ -139,7 +143,7 @@ export class NameServer {
     return (await textOf(`/proc/${pid}/cmdline`)).includes(this.#directory) ? pid : undefined;
   }
 
-  /** Writes a file if its content is new. Returns whether it was. */
+  /** Writes a file if its content has changed. Returns whether it has. */
   async #write<Name extends string>(name: Name, files: Readonly<Record<Name, string>>): Promise<boolean> {
     const path = join(this.#directory, name);
     if ((await textOf(path)) === files[name]) return false;
@@ -149,7 +153,7 @@ export class NameServer {
   }
 }
 
-/** Whether the port for names is free where guests ask. */
+/** Whether port 53 is free on the address at which guests query DNS. */
 async function canServeNames({ networks }: HostNetworks): Promise<boolean> {
   const address = networks.flatMap((network) => nameServerOf(network) ?? [])[0] ?? '127.0.0.1';
   const free = (['tcp', 'udp'] as const).map((protocol) => isFree({ protocol, address, port: NAME_PORT }));

@@ -1,6 +1,6 @@
 /**
- * The files of a host's name and address server, as dnsmasq reads them. Every server knows the names of all VMs. It gives
- * addresses only to guests of its host, and the cluster has chosen them, so no servers need to agree.
+ * Generates the dnsmasq files of a host's DNS and DHCP server. Every server knows the names of all VMs. It gives
+ * addresses only to guests of its host, and the cluster has chosen them, so the servers need no coordination.
  */
 
 import { NAME_DOMAIN } from '@n3x/core/model/network/network-limits';
@@ -16,14 +16,14 @@ export interface NameFiles {
   readonly reservations: string;
 }
 
-/** Paths in the configuration. */
+/** The paths and settings that the configuration needs. */
 export interface NamePlaces {
   readonly hosts: string;
   readonly reservations: string;
   readonly pid: string;
   /** The user that the server runs as. */
   readonly user: string;
-  /** Whether another program of the host has the port for names. */
+  /** Whether another program of the host uses port 53. The server then serves only DHCP. */
   readonly isPortTaken: boolean;
 }
 
@@ -42,7 +42,7 @@ function dhcp(network: HostNetwork): string[] {
   const servers = network.dns.length > 0 ? network.dns.filter(isIpv4) : [nameServerOf(network) ?? []].flat();
   return [
     `dhcp-range=${first},static,1h`,
-    // Not every guest asks for it.
+    // Forced, because not every guest asks for it.
     option('mtu', network.mtu),
     option('domain-name', `${network.name}.${NAME_DOMAIN}`),
     ...(gateway === undefined ? [] : [option('router', gateway)]),
@@ -56,7 +56,7 @@ export function nameFiles({ networks, names }: HostNetworks, places: NamePlaces)
     `user=${places.user}`,
     ...(places.isPortTaken ? ['port=0'] : []),
     `pid-file=${places.pid}`,
-    // Bridges come later, and come back.
+    // Bridges may appear after the server has started, or be recreated.
     'bind-dynamic',
     `interface=${LINK_PREFIX}br*`,
     'except-interface=lo',
@@ -73,7 +73,7 @@ export function nameFiles({ networks, names }: HostNetworks, places: NamePlaces)
   const reservations = networks.flatMap(({ guests }) =>
     guests.flatMap(({ vm, mac, addresses }) => {
       const address = addresses.find(isIpv4);
-      // dnsmasq would take these names for orders.
+      // dnsmasq would read these names as keywords.
       const name = ['ignore', 'infinite'].includes(localName(vm)) ? '' : `,${localName(vm)}`;
       return address === undefined ? [] : [`${mac},${address}${name}`];
     }),

@@ -6,15 +6,15 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { formatAddress } from '@n3x/core/model/network/ip';
 import type { HostNetwork, Neighbours } from '@n3x/core/ports/networks';
 import type { Exec } from '../../base/exec.ts';
-import { bare, ofFamily, sharedOf } from './addresses.ts';
+import { ofFamily, sharedAddresses, withoutPrefix } from './addresses.ts';
 import { arping } from './arping.ts';
 import { namesOf } from './links.ts';
 import { run } from './programs.ts';
 import { OFFERS, TABLE } from './tables.ts';
 
-/** Addresses that are asked for at the same time. */
+/** Maximum number of addresses that are probed at the same time. */
 const PARALLEL = 32;
-/** Time in ms for offers. Servers first try whether an address is free, dnsmasq for 3 s. */
+/** Time in ms to wait for DHCP offers. Servers first check whether an address is free, dnsmasq for 3 s. */
 const OFFER_MS = 4_500;
 
 /** A DHCPDISCOVER that asks for its answer as a broadcast (RFC 2131, section 2). No lease follows from it. */
@@ -40,7 +40,10 @@ async function broadcast(address: string, packet: Buffer): Promise<void> {
   }
 }
 
-/** The firewall drops offers before any socket gets them, and notes them in a set. */
+/**
+ * Sends a DHCPDISCOVER, and returns the offers of other servers. The firewall drops offers before any socket gets them
+ * and records them in a set, so they are read from there.
+ */
 async function offersOn(
   exec: Exec,
   network: HostNetwork,
@@ -60,11 +63,14 @@ async function offersOn(
   return [...offers].map(([server, address]) => ({ server, address }));
 }
 
-/** Looks around on a network that works on this host. Takes about five seconds. */
+/**
+ * Finds duplicate addresses, other DHCP servers and a silent router on a network that is working on this host. Takes
+ * about five seconds.
+ */
 export async function findNeighbours(exec: Exec, network: HostNetwork, signal: AbortSignal): Promise<Neighbours> {
-  const [own] = ofFamily(network.own, 'ipv4').map(bare);
+  const [own] = ofFamily(network.own, 'ipv4').map(withoutPrefix);
   if (own === undefined) return { duplicates: [], offers: [] };
-  const ofHost = [own, ...ofFamily(sharedOf(network), 'ipv4').map(bare)];
+  const ofHost = [own, ...ofFamily(sharedAddresses(network), 'ipv4').map(withoutPrefix)];
   const ask = (address: string) => {
     // Machines ignore a request that comes from their own address.
     const from = ofHost.includes(address) ? ['-D'] : ['-b', '-s', own];

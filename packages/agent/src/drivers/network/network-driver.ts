@@ -1,9 +1,9 @@
 /**
- * Gives this host the networks that connect guests between hosts, with the kernel's own links and tables. They stay when
- * n3xd ends. What somebody removes, such as a `nixos-rebuild switch`, comes back.
+ * Sets up the networks that connect guests between hosts, with the kernel's own links and tables. They stay when n3xd
+ * ends. If something removes them, such as a `nixos-rebuild switch`, the driver restores them.
  *
- * `keep` stores the wanted networks. `#sync` changes the host to match them, and reports the result. It starts programs,
- * so a cheap check runs every second (`#syncIfChanged`) and decides whether a sync is needed.
+ * `keep` stores the wanted networks. `#sync` changes the host to match them, and reports the result. It starts
+ * programs, so a cheap check runs every second (`#syncIfChanged`) and decides whether a sync is needed.
  */
 
 import { createHash } from 'node:crypto';
@@ -61,7 +61,7 @@ import { switchRemovals } from './vlan-switch.ts';
 /** Time in ms between two checks of the names of all links, and between two full syncs. */
 const CHECK_MS = 1_000;
 const SYNC_MS = 10_000;
-/** Names of all links. /sys shows the links of the network where it was mounted. */
+/** Lists all links. /sys is not used, because it shows the network namespace in which it was mounted. */
 const LINKS_FILE = '/proc/self/net/dev';
 const FORWARDING = '/proc/sys/net/ipv4/ip_forward';
 
@@ -83,7 +83,7 @@ export interface NetworkDriverOptions {
   readonly guestKinds?: readonly string[];
 }
 
-/** The networks port of a real host. */
+/** The `NetworkPort` of a real host. */
 export class NetworkDriver implements NetworkPort {
   readonly #options: NetworkDriverOptions;
   readonly #exec: Exec;
@@ -106,7 +106,7 @@ export class NetworkDriver implements NetworkPort {
   #bridges: { readonly links: string; readonly names: string[] } | undefined;
   #sightings: readonly Sighting[] = [];
   #nameProblem = '';
-  /** The problem of all networks in the last sync. */
+  /** The error of the last sync that affected all networks. Empty if there was none. */
   #failure = '';
   #observed: readonly ObservedNetwork[] = [];
   #facts: NetworkFacts = {};
@@ -152,8 +152,9 @@ export class NetworkDriver implements NetworkPort {
   }
 
   /**
-   * Syncs the host, and says why these networks are not as in `expected`: empty if they are, also if they are rightly
-   * gone. Undefined while the driver has other orders for them.
+   * Syncs the host, and returns why the networks in `names` are not as in `expected`. Returns an empty string if they
+   * are, which includes networks that are absent as expected. Returns undefined while the driver's wanted state for
+   * them differs from `expected`.
    */
   async outcome(expected: HostNetworks, names: readonly string[]): Promise<string | undefined> {
     const named = (wanted: HostNetworks) => allNetworks(wanted).filter(({ name }) => names.includes(name));
@@ -210,7 +211,9 @@ export class NetworkDriver implements NetworkPort {
     this.#timer = setInterval(() => void this.#syncIfChanged(), ms).unref();
   }
 
-  /** Starts a program only when a link has come or gone. */
+  /**
+   * Lists the host's own bridges. The list is cached, so a program starts only when a link has appeared or disappeared.
+   */
   async #ownBridges(): Promise<string[] | undefined> {
     const links = await otherLinkNames();
     if (this.#bridges?.links === links) return this.#bridges.names;
@@ -262,7 +265,10 @@ export class NetworkDriver implements NetworkPort {
     });
   }
 
-  /** Changes what differs, and notes the problems of single networks. Rejects with a problem of all. */
+  /**
+   * Changes the kernel's links and tables where they differ, and adds the problems of single networks to `problems`.
+   * Rejects with a problem that affects all networks.
+   */
   async #syncKernel(all: HostNetworks, problems: Map<string, string>): Promise<NetworkFacts> {
     const named = this.#options.trunk;
     // Tables can exist without links. This file tells the next n3xd that they are its own.
@@ -270,7 +276,7 @@ export class NetworkDriver implements NetworkPort {
     const hasTables = await exists(note);
     const isIdle = needsNothing(all) && !hasTables && !this.#links.includes(LINK_PREFIX);
     if (isIdle && named === undefined) return {};
-    const before = await this.#found();
+    const before = await this.#readLinks();
     const trunk = named === undefined ? undefined : trunkOf(before, named, this.#maker);
     const facts: NetworkFacts = trunk === undefined ? {} : { trunk };
     if (isIdle) return facts;
@@ -303,7 +309,7 @@ export class NetworkDriver implements NetworkPort {
       await writeFile(note, '');
     }
     if (allNetworks(wanted).length > 0) await keepNetworkdAway(this.#exec);
-    await forward(wanted);
+    await enableForwarding(wanted);
     if (wanted.networks.length === 0) await this.#names.stop();
     else await this.#connectAll(before, wanted, trunk, problems);
     const blocked = await this.#lans.connect(before, lans, problems);
@@ -338,7 +344,7 @@ export class NetworkDriver implements NetworkPort {
         problems.set(name, describeError(error).replace(/.*Unknown device type.*/, lacks));
       }
     }
-    const after = isChanged ? await this.#found() : before;
+    const after = isChanged ? await this.#readLinks() : before;
     const vxlans = local === undefined ? [] : made.filter(({ carrier }) => carrier.kind === 'vxlan');
     await batch(
       this.#exec,
@@ -361,14 +367,14 @@ export class NetworkDriver implements NetworkPort {
     return commands.length > 0;
   }
 
-  /** A tap may be gone by now. The next sync repeats what fails. */
+  /** Runs commands for taps, and only logs a failure: a tap may be gone by now, and the next sync tries again. */
   async #changeTaps(commands: readonly string[], program = 'ip'): Promise<void> {
     await batch(this.#exec, [program, '-force'], commands).catch((error) =>
       this.#options.journal.log('debug', 'network.tapUnchanged', { message: describeError(error) }),
     );
   }
 
-  /** Guests can do without names, so that a failure is only logged. */
+  /** Updates the name server. A failure is only logged, because guests can work without DNS. */
   async #serveNames(wanted: HostNetworks): Promise<void> {
     const message = await this.#names.keep(wanted).then(() => '', describeError);
     if (message !== '' && message !== this.#nameProblem) {
@@ -377,7 +383,7 @@ export class NetworkDriver implements NetworkPort {
     this.#nameProblem = message;
   }
 
-  async #found(): Promise<FoundLinks> {
+  async #readLinks(): Promise<FoundLinks> {
     const links = await run(this.#exec, ['ip', '-json', '-details', 'address', 'show']);
     return parseLinks(links, await run(this.#exec, ['bridge', '-json', 'fdb', 'show']));
   }
@@ -400,7 +406,7 @@ async function linkNames(wanted: HostNetworks): Promise<string> {
 }
 
 /** Lets the host route, if it is a gateway or forwards ports. */
-async function forward({ networks, ports, clusterPorts = [] }: HostNetworks): Promise<void> {
+async function enableForwarding({ networks, ports, clusterPorts = [] }: HostNetworks): Promise<void> {
   const isGateway = networks.some(({ gateways }) => ofFamily(gateways, 'ipv4').length > 0);
   if (!isGateway && ports.length + clusterPorts.length === 0) return;
   if ((await readFile(FORWARDING, 'utf8')).trim() !== '1') await writeFile(FORWARDING, '1');

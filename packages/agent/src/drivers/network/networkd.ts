@@ -15,11 +15,11 @@ const NETWORKD = '/run/systemd/netif/links';
 const FILE = '/run/systemd/network/00-n3x.network';
 const CALL_TIMEOUT_MS = 10_000;
 
-/** Must be called before the first link is made. */
+/** Marks the links of n3xd as unmanaged, if networkd runs. Must be called before the first link is made. */
 export async function keepNetworkdAway(exec: Exec): Promise<void> {
   if (!(await exists(NETWORKD)) || (await exists(FILE))) return;
   await mkdir(dirname(FILE), { recursive: true });
   await writeFile(FILE, `[Match]\nName=${LINK_PREFIX}*\n[Link]\nUnmanaged=yes\n`);
-  // Until then, networkd does not know the file. Without networkctl it reads it when it starts.
+  // networkd reads the file only at a reload. Without networkctl, it reads it at its next start.
   await exec(['networkctl', 'reload'], { timeoutMs: CALL_TIMEOUT_MS });
 }

@@ -1,6 +1,6 @@
 /**
- * Finds firewall tables of others that drop what the host forwards, such as Docker's. Whatever one table drops, no other can
- * accept again, so only the user can help.
+ * Finds firewall tables of other software, such as Docker, that drop what the host forwards. n3x cannot accept a packet
+ * that another table drops, so it can only tell the user.
  */
 
 import { networkInterfaces } from 'node:os';
@@ -17,7 +17,10 @@ const BRIDGED = { ip: 'net.bridge.bridge-nf-call-iptables', ip6: 'net.bridge.bri
 const HEAD = /^table (\S+) (\S+) \{$/;
 const DROPS = /type filter hook forward .*policy drop;/;
 
-/** The tables, by what `nft list chains` printed. Each is written as for `nft list table`. */
+/**
+ * Returns the tables whose forward chain drops by default, from the output of `nft list chains`. Each is `FAMILY NAME`,
+ * as `nft list table` takes it.
+ */
 function droppingTables(chains: string): string[] {
   const found = new Set<string>();
   let table = '';
@@ -29,20 +32,20 @@ function droppingTables(chains: string): string[] {
   return [...found];
 }
 
-/** What a user should know about another firewall. `table` drops the packets, as in `ip filter`. */
+/** Describes how another firewall blocks guests, for a user. `table` drops the packets, as in `ip filter`. */
 interface Hindrance {
   readonly message: string;
   readonly table?: string;
   /** The packets that it must accept. By default, the packets of n3x's links. */
   readonly match?: string;
-  /** The sysctl that must be 0, if that is the way out. */
+  /** The sysctl that must be 0, if that is the fix. */
   readonly setting?: string;
-  /** Set if that would break Kubernetes on this host. */
+  /** Set if turning that sysctl off would break Kubernetes on this host. */
   readonly isNeeded?: true;
 }
 
-/** A harm of br_netfilter with its way out. */
-function ofSetting(harm: string, setting: string, chains: string): Hindrance {
+/** Describes a problem that br_netfilter causes, with its fix. */
+function sysctlHindrance(harm: string, setting: string, chains: string): Hindrance {
   if (!/^\s*chain KUBE-/m.test(chains)) return { setting, message: `${harm}: set ${setting} to 0` };
   return { isNeeded: true, message: `${harm}: Kubernetes needs it on this host, so run these VMs on another one` };
 }
@@ -73,24 +76,27 @@ async function harmOnBridges(
   const ruled = lans.find((lan) => lan.allowed !== undefined && hasPorts(lan, wanted));
   if (ruled !== undefined) return `lets the rules of network ${ruled.name} drop packets of published ports`;
   if (clusterPorts.length === 0 || peers.length === 0) return undefined;
-  // It bridges a translated packet, and a bridge sends nothing back through the port that it came from.
+  // br_netfilter bridges a translated packet, and a bridge sends nothing back through the port that it came from.
   const links = networkInterfaces();
   const bridge = (await listBridges(exec))?.find((name) => links[name]?.some(({ address }) => address === local));
   return bridge && `keeps the ports of the cluster's virtual IP on ${bridge} from reaching other hosts`;
 }
 
-/** Looks at the host's other firewalls, by what `nft list chains` printed. Undefined if none is in the way. */
-export async function hindrance(exec: Exec, chains: string, wanted: HostNetworks): Promise<Hindrance | undefined> {
+/**
+ * Checks whether another firewall of the host blocks guests. `chains` is the output of `nft list chains`. Returns
+ * undefined if none does.
+ */
+export async function findHindrance(exec: Exec, chains: string, wanted: HostNetworks): Promise<Hindrance | undefined> {
   const { networks, lans = [], clusterPorts = [] } = wanted;
   for (const [family, setting] of Object.entries(BRIDGED)) {
     const harm = (await isOn(setting)) ? await harmOnBridges(exec, chains, wanted, family) : undefined;
-    if (harm !== undefined) return ofSetting(`br_netfilter ${harm}`, setting, chains);
+    if (harm !== undefined) return sysctlHindrance(`br_netfilter ${harm}`, setting, chains);
   }
   const seesBridges = await isOn(BRIDGED.ip);
   const forwards = clusterPorts.length > 0 || lans.some((lan) => hasPorts(lan, wanted));
   for (const table of droppingTables(chains)) {
     if (table.startsWith('ip6 ') && !networks.some(({ subnets }) => ofFamily(subnets, 'ipv6').length > 0)) continue;
-    // It may be gone by now. Nothing depends on it.
+    // The table may be gone by now, and is then skipped.
     const { code, stdout } = await call(exec, ['nft', 'list', 'table', ...table.split(' ')]);
     if (code !== 0) continue;
     if (forwards && /^(?:ip|inet) /.test(table) && !/ct stat\w+ dnat/i.test(stdout)) {
@@ -108,7 +114,7 @@ export async function hindrance(exec: Exec, chains: string, wanted: HostNetworks
   }
   // NixOS drops packets that do not come from where the host would send the answer.
   if (seesBridges && /chain \S*rpfilter /.test(chains) && networks.some(({ external }) => external !== undefined)) {
-    return ofSetting(
+    return sysctlHindrance(
       'through br_netfilter, its reverse path filter may drop packets for VMs on VLANs',
       BRIDGED.ip,
       chains,

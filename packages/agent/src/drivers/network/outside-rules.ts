@@ -1,6 +1,6 @@
 /**
- * Limits what guests reach outside their network. The rules sit at the tap, so they hold whether the host bridges or routes
- * the packet. A set remembers who has sent to a guest, and the guest may answer those.
+ * Firewall rules that limit what guests reach outside their network. The rules sit at the tap, so they hold whether the
+ * host bridges or routes the packet. A set records the peers that have sent to a guest, and the guest may answer those.
  */
 import { FAMILIES, formatRange, parseRange } from '@n3x/core/model/network/ip';
 import {
@@ -10,8 +10,8 @@ import {
   type HostNetworks,
   type OutsideTraffic,
 } from '@n3x/core/ports/networks';
-import { bare, ofFamily, sharedOf } from './addresses.ts';
-import { anyOf, chain, HEADER, portMatches, SIGNALS } from './rules.ts';
+import { ofFamily, sharedAddresses, withoutPrefix } from './addresses.ts';
+import { anyOf, CONTROL_PACKETS, chain, HEADER, portMatches } from './rules.ts';
 
 /** IPv4 addresses that are not on the internet. Machines at home have public IPv6 addresses, so IPv6 has no such list. */
 const PRIVATE =
@@ -32,11 +32,12 @@ function linesOf({ to, ports }: OutsideTraffic, end: End): string[] {
   return portMatches(ports, `${end}port`).map((port) => `${to === 'any' ? '' : named} ${port} accept`);
 }
 
-/** The other rules judge what stays inside the network. */
-function inside(network: HostNetwork | HostLan, end: End): string[] {
+/** Rules that accept traffic with peers inside the network. Other chains filter that traffic. */
+function acceptInside(network: HostNetwork | HostLan, end: End): string[] {
   if ('bridge' in network) return anyOf(`ether ${end}addr`, network.members ?? [], 'accept');
   const { external, subnets, own } = network;
-  const all = external === undefined ? subnets : [...external.members, ...own, ...sharedOf(network)].map(bare);
+  const all =
+    external === undefined ? subnets : [...external.members, ...own, ...sharedAddresses(network)].map(withoutPrefix);
   return FAMILIES.flatMap((family) => anyOf(`${HEADER[family]} ${end}addr`, ofFamily(all, family), 'accept'));
 }
 
@@ -45,7 +46,7 @@ export function outsideRules(wanted: HostNetworks): string[] {
   const limited = allNetworks(wanted).flatMap((network) =>
     network.guests.flatMap(({ tap, outside }) => {
       if (outside === undefined) return [];
-      const lines = (end: End) => [...inside(network, end), ...outside.flatMap((one) => linesOf(one, end))];
+      const lines = (end: End) => [...acceptInside(network, end), ...outside.flatMap((one) => linesOf(one, end))];
       return { tap: `"${tap}"`, lines };
     }),
   );
@@ -61,11 +62,11 @@ export function outsideRules(wanted: HostNetworks): string[] {
       };
     }),
   );
-  const ways = (name: string) => limited.map(({ tap }, at) => `${tap} : goto ${name}${at}`);
+  const tapJumps = (name: string) => limited.map(({ tap }, at) => `${tap} : goto ${name}${at}`);
   return [
     ...sets.map(({ set }) => set),
     ...chain('needed', [
-      ...SIGNALS,
+      ...CONTROL_PACKETS,
       `ip daddr ${PRIVATE} udp sport 68 udp dport 67 accept`,
       'ip6 daddr ff02::1:2 udp dport 547 accept',
       'icmpv6 type nd-router-solicit accept',
@@ -73,9 +74,10 @@ export function outsideRules(wanted: HostNetworks): string[] {
       ...sets.map(({ answer }) => answer),
     ]),
     ...limited.flatMap(({ lines }, at) => chain(`outside${at}`, [...lines('d'), 'jump needed', 'drop'])),
-    ...chain('limits', anyOf('iifname vmap', ways('outside'), ''), 'filter hook prerouting priority -198'),
-    // Peers that a guest may reach anyway are not noted. The peers of one busy guest would fill the sets of all.
+    ...chain('limits', anyOf('iifname vmap', tapJumps('outside'), ''), 'filter hook prerouting priority -198'),
+    // Peers that a guest may reach anyway are not recorded. Otherwise one busy guest would fill the sets, which all
+    // guests share.
     ...limited.flatMap(({ lines }, at) => chain(`clients${at}`, [...lines('s'), ...sets.map(({ note }) => note)])),
-    ...chain('clients', anyOf('oifname vmap', ways('clients'), ''), 'filter hook postrouting priority 1'),
+    ...chain('clients', anyOf('oifname vmap', tapJumps('clients'), ''), 'filter hook postrouting priority 1'),
   ];
 }

@@ -15,7 +15,7 @@ export function call(exec: Exec, argv: Argv, input?: string): Promise<RunResult>
   });
 }
 
-/** Runs a program and gives what it printed. Rejects with its error. */
+/** Runs a program and returns its stdout. Rejects with the first line of its stderr. */
 export async function run(exec: Exec, argv: Argv, input?: string): Promise<string> {
   const result = await call(exec, argv, input);
   if (result.code === 0) return result.stdout;

@@ -10,11 +10,14 @@ import { type FoundLinks, namesOf } from './links.ts';
 
 /** The socket of resolved. */
 const SOCKET = '/run/systemd/resolve/io.systemd.Resolve';
-/** Has a file for each link that resolved was told about, by its number. */
+/** Has a file for each link that is configured in resolved, named by the link's index. */
 const LINK_FILES = '/run/systemd/resolve/netif';
 const CALL_TIMEOUT_MS = 5_000;
 
-/** Sends questions about guests to the host's own server. One network is enough, since each server knows all names. */
+/**
+ * Configures resolved to send queries for guest names to the host's own name server. One network is enough, since each
+ * server knows all names.
+ */
 export async function tellResolved(exec: Exec, { networks }: HostNetworks, found: FoundLinks): Promise<void> {
   const network = networks.find((one) => nameServerOf(one) !== undefined);
   const server = network && nameServerOf(network);

@@ -1,10 +1,11 @@
 /**
- * Who may connect to whom on a network with rules, for the bridge's firewall. Not every kernel follows connections on a
- * bridge. So only the first packet of a TCP connection needs a rule, and a set remembers which answers of UDP are expected.
+ * Generates the firewall rules that decide who may connect to whom on a network with rules. Not every kernel has
+ * connection tracking on a bridge. So only the first packet of a TCP connection needs a rule, and a set records which
+ * UDP answers are expected.
  */
 import { FAMILIES, type Family, parseAddress } from '@n3x/core/model/network/ip';
 import { type AllowedTraffic, allNetworks, type HostNetwork, type HostNetworks } from '@n3x/core/ports/networks';
-import { bare, ofFamily, sharedOf } from './addresses.ts';
+import { ofFamily, sharedAddresses, withoutPrefix } from './addresses.ts';
 import { namesOf, suffixOf, VXLAN_PORT } from './links.ts';
 
 /** nft's name for the header of each IP version. */
@@ -14,8 +15,10 @@ export const HEADER: Readonly<Record<Family, string>> = { ipv4: 'ip', ipv6: 'ip6
 export const TARGET = '@th,64,128';
 export const OFFERED = '@th,192,32';
 
-/** Packets that open no connection, and that connections need. */
-export const SIGNALS = [
+/**
+ * Rules that accept control packets, such as ARP and ICMP errors. They open no connection, but connections need them.
+ */
+export const CONTROL_PACKETS = [
   'ether type arp accept',
   'icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept',
   // Without these, bridges and switches forget where to send multicast, such as neighbour discovery.
@@ -23,7 +26,7 @@ export const SIGNALS = [
   'icmpv6 type { mld-listener-query, mld-listener-report, mld-listener-done, mld2-listener-report } accept',
   'icmp type { echo-reply, destination-unreachable, time-exceeded, parameter-problem } accept',
   'icmpv6 type { echo-reply, destination-unreachable, packet-too-big, time-exceeded, parameter-problem } accept',
-  // Only the first part of a packet has its ports. The others are worth nothing without it.
+  // Only the first fragment of a packet has its ports. The other fragments are useless without it.
   'ip frag-off & 0x1fff != 0 accept',
   'ether type ip6 frag frag-off != 0 accept',
 ];
@@ -33,12 +36,18 @@ export function asNumber(address: string): string {
   return `0x${parseAddress(address)?.value.toString(16)}`;
 }
 
-/** The rule for a field with one of these values. None without values, since nft refuses an empty list. */
+/**
+ * Returns a rule that matches a field against these values. Returns no rule without values, since nft refuses an empty
+ * list.
+ */
 export function anyOf(field: string, values: readonly string[], rest: string): string[] {
   return values.length === 0 ? [] : [`${field} { ${[...new Set(values)].join(', ')} } ${rest}`];
 }
 
-/** One condition for each range of ports; an empty one for everything. */
+/**
+ * Returns one condition for each range of ports. Without `ports`, returns a single empty condition, which matches
+ * everything.
+ */
 export function portMatches(ports: AllowedTraffic['ports'], field: 'dport' | 'sport' = 'dport'): string[] {
   return (
     ports?.map(
@@ -47,8 +56,11 @@ export function portMatches(ports: AllowedTraffic['ports'], field: 'dport' | 'sp
   );
 }
 
-/** Conditions for both ends of a packet. Undefined when nobody fits. */
-function ends(family: Family, { from, to }: AllowedTraffic): string | undefined {
+/**
+ * Returns the conditions for the source and the destination of a packet. Undefined if either end has no address of this
+ * IP version.
+ */
+function addressMatch(family: Family, { from, to }: AllowedTraffic): string | undefined {
   const parts = [`ether type ${HEADER[family]}`];
   for (const [field, list] of [
     ['saddr', from],
@@ -63,13 +75,16 @@ function ends(family: Family, { from, to }: AllowedTraffic): string | undefined 
 
 function linesOf(traffic: AllowedTraffic): string[] {
   return FAMILIES.flatMap((family) => {
-    const who = ends(family, traffic);
+    const who = addressMatch(family, traffic);
     if (who === undefined) return [];
     return portMatches(traffic.ports).map((port) => `${who} ${port} goto allowed`);
   });
 }
 
-/** These rules never hold back connections to other machines. With an external gateway, these cross the bridge. */
+/**
+ * Rules that allow connections to machines outside the cluster, which a network's rules never restrict. With an
+ * external gateway, those connections cross the bridge.
+ */
 function outwards(network: HostNetwork): string[] {
   return FAMILIES.flatMap((family) => {
     const members = ofFamily(network.external?.members ?? [], family);
@@ -78,7 +93,10 @@ function outwards(network: HostNetwork): string[] {
   });
 }
 
-/** A guest could hand a packet for a neighbour to its host, which would route it past the rules. */
+/**
+ * Rules that drop packets which are sent to the host's MAC, but addressed to a guest. The host would route them past
+ * the network's rules.
+ */
 function detours(closed: readonly HostNetwork[]): string[] {
   return FAMILIES.flatMap((family) => {
     const subnets = ofFamily(
@@ -86,9 +104,9 @@ function detours(closed: readonly HostNetwork[]): string[] {
       family,
     );
     const own = ofFamily(
-      closed.flatMap((one) => [...one.own, ...sharedOf(one)]),
+      closed.flatMap((one) => [...one.own, ...sharedAddresses(one)]),
       family,
-    ).map(bare);
+    ).map(withoutPrefix);
     if (subnets.length === 0) return [];
     const to = `${HEADER[family]} daddr`;
     const others = own.length === 0 ? '' : ` ${to} != { ${own.join(', ')} }`;
@@ -106,10 +124,10 @@ export function chain(name: string, rules: readonly string[], hook?: string): st
 
 /** Sets and chains for the table of bridges. */
 export function bridgeRules(wanted: HostNetworks): string[] {
-  const closed = wanted.networks.filter(({ allowed }) => allowed !== undefined);
+  const restricted = wanted.networks.filter(({ allowed }) => allowed !== undefined);
   if (allNetworks(wanted).every(({ allowed }) => allowed === undefined)) return [];
-  // Not every kernel can ask for the bridge.
-  const ports = closed.flatMap((one) =>
+  // Match by port, because not every kernel can match the name of the bridge.
+  const ports = restricted.flatMap((one) =>
     [namesOf(one).uplink, ...one.guests.map(({ tap }) => tap)].map((name) => `"${name}" : goto rules${suffixOf(one)}`),
   );
   const each = (line: (ip: string, set: string, type: string) => string) =>
@@ -126,9 +144,9 @@ export function bridgeRules(wanted: HostNetworks): string[] {
     ...chain('answers', [
       'meta l4proto tcp tcp flags & (syn | ack) != syn accept',
       ...each((ip, set) => `${ip} daddr . ${ip} saddr . udp dport . udp sport @${set} accept`),
-      ...SIGNALS,
+      ...CONTROL_PACKETS,
     ]),
-    ...closed.flatMap((one) =>
+    ...restricted.flatMap((one) =>
       chain(`rules${suffixOf(one)}`, [
         'jump answers',
         ...outwards(one),
@@ -137,14 +155,16 @@ export function bridgeRules(wanted: HostNetworks): string[] {
       ]),
     ),
     ...chain('between', anyOf('iifname vmap', ports, ''), 'filter hook forward priority 0'),
-    ...chain('detours', detours(closed), 'filter hook prerouting priority -199'),
+    ...chain('detours', detours(restricted), 'filter hook prerouting priority -199'),
   ];
 }
 
 /**
- * Rules for what a host routes. Other machines reach guests only through forwarded ports. A network with rules and other
- * networks do not reach each other: these rules could not see both directions, which lead through different hosts. And the
- * host is no way around the router of a network that has one.
+ * Rules for what a host routes:
+ * - Other machines reach guests only through forwarded ports.
+ * - A network with rules is isolated from other networks. The two directions lead through different hosts, so no host's
+ *   rules could see both.
+ * - The host does not route for a network that has its own router.
  */
 export function routedRules(networks: readonly HostNetwork[]): string[] {
   const apart = networks.flatMap((network) => {
@@ -157,7 +177,7 @@ export function routedRules(networks: readonly HostNetwork[]): string[] {
     ];
   });
   const rules = [
-    // A guest's packet would get the address of its host, and other hosts would take it for part of a VXLAN.
+    // NAT would give a guest's packet the address of its host, and other hosts would accept it as VXLAN traffic.
     `udp dport ${VXLAN_PORT} iifname "n3-br*" oifname != "n3-br*" drop`,
     // Windows ignores the MTU from DHCP, and many servers ignore the ICMP that would correct it.
     ...['iifname', 'oifname'].map((side) => `${side} "n3-br*" tcp flags syn tcp option maxseg size set rt mtu`),

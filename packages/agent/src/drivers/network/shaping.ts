@@ -17,14 +17,17 @@ import type { Exec } from '../../base/exec.ts';
 import { type FoundLinks, isTap, isUp, LINK_PREFIX, type Maker, WITHOUT_ADDRESS } from './links.ts';
 import { batch, run } from './programs.ts';
 
-/** The name of a detour ends with the number of its tap, which is new after each start of the VM. */
+/** Name prefix of the ifb links. The name ends with the index of the tap, which is new after each start of the VM. */
 const DETOUR = `${LINK_PREFIX}in`;
 const queuesSchema = z.array(z.looseObject({ kind: z.string(), handle: z.string(), dev: z.string() }));
 
 /** The first handle of the built-in profiles, and of users' profiles. */
 const FIRST_HANDLE = 0x7420;
 const FIRST_OWN_HANDLE = 0x7430;
-/** The packets of one second may wait for a full link, within these limits. The upper limit is netem's default. */
+/**
+ * A queue holds the packets of one second while the link is saturated, within these limits. The upper limit is netem's
+ * default.
+ */
 const WAITING_MIN = 100;
 const WAITING_MAX = 1_000;
 const PACKET_BYTES = 1_500;
@@ -33,7 +36,7 @@ const PACKETS_MAX = 50_000;
 
 type Shape = BuiltIn | OwnProfile;
 
-/** The handle of a queue says that n3xd made it, and for which profile. */
+/** Returns the handle of a queue. It shows that n3xd made the queue, and for which profile. */
 function handleOf(shape: Shape): string {
   const handle = typeof shape === 'string' ? FIRST_HANDLE + SHAPES.indexOf(shape) : FIRST_OWN_HANDLE + shape.number;
   return `${handle.toString(16)}:`;
@@ -54,7 +57,7 @@ export function shapingFailure(error: unknown): string {
   return /kind is unknown|Unknown device type/.test(text) ? 'its kernel lacks the module sch_netem or ifb' : text;
 }
 
-/** The settings of netem for a profile. It has nothing for the rare long delays. */
+/** Returns the netem settings for a profile. netem cannot model the profile's rare long delays. */
 export function netemOf(links: LinkFigures): string {
   const { latency, bytesPerSecond, lossPermille, duplicatePermille, reorderPermille } = links;
   // Delayed packets count against the limit, so a long and fast link would lose them.
@@ -94,7 +97,7 @@ function tapsOf(found: FoundLinks, all: HostNetworks, maker: Maker): Tap[] {
     }));
 }
 
-async function shape(exec: Exec, found: FoundLinks, taps: readonly Tap[], { mark }: Maker): Promise<void> {
+async function applyShapes(exec: Exec, found: FoundLinks, taps: readonly Tap[], { mark }: Maker): Promise<void> {
   const queues = queuesSchema.parse(JSON.parse((await run(exec, ['tc', '-json', 'qdisc', 'show'])) || '[]'));
   const queue = (link: string, wanted: Shape | undefined): string[] => {
     const has = queues.find((one) => one.dev === link && isOwn(one))?.handle;
@@ -109,9 +112,9 @@ async function shape(exec: Exec, found: FoundLinks, taps: readonly Tap[], { mark
     await batch(exec, ['tc'], queue(name, to));
     const link = found.links.get(detour);
     const hasIngress = queues.some(({ dev, kind }) => dev === name && kind === 'ingress');
-    const direct = hasIngress ? [`qdisc delete dev ${name} ingress`] : [];
+    const removeIngress = hasIngress ? [`qdisc delete dev ${name} ingress`] : [];
     if (from === undefined) {
-      if (link !== undefined) await batch(exec, ['tc'], direct);
+      if (link !== undefined) await batch(exec, ['tc'], removeIngress);
       continue;
     }
     if (link === undefined) await batch(exec, ['ip'], [`link add name ${detour} type ifb`]);
@@ -123,12 +126,12 @@ async function shape(exec: Exec, found: FoundLinks, taps: readonly Tap[], { mark
       );
     const last = queue(detour, from);
     if (hasIngress && last.length === 0) continue;
-    // The queue comes last, so that it proves the rest.
+    // Add the queue last, so that its presence proves that the other steps succeeded.
     await batch(
       exec,
       ['tc'],
       [
-        ...direct,
+        ...removeIngress,
         `qdisc add dev ${name} ingress`,
         `filter add dev ${name} ingress protocol all u32 match u32 0 0 action mirred egress redirect dev ${detour}`,
         ...last,
@@ -152,7 +155,7 @@ export async function keepShapes(
     ([name, { ifalias }]) => name.startsWith(DETOUR) && ifalias === maker.mark && !used.has(name),
   );
   try {
-    if (taps.length > 0) await shape(exec, found, taps, maker);
+    if (taps.length > 0) await applyShapes(exec, found, taps, maker);
     await batch(
       exec,
       ['ip'],

@@ -1,4 +1,7 @@
-/** Reads the addresses that the firewall has noted for the guests on bridges of the host. */
+/**
+ * Reads the addresses that the firewall has recorded for guests on the host's own bridges. A sighting has the address
+ * that DHCP has leased to one tap, and those that its guest has claimed by ARP.
+ */
 import { formatAddress } from '@n3x/core/model/network/ip';
 import type { Sighting } from '@n3x/core/ports/networks';
 import type { Exec } from '../../base/exec.ts';
@@ -11,7 +14,7 @@ const CLAIMS_MAX = 8;
 const UNIT_MS: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
 
 /** The addresses in a set by tap, the latest first. */
-async function noted(exec: Exec, set: string): Promise<Map<string, string[]>> {
+async function readAddressSet(exec: Exec, set: string): Promise<Map<string, string[]>> {
   const text = await run(exec, ['nft', 'list', 'set', 'bridge', TABLE, set]);
   const all = [...text.matchAll(/"([^"]+)" \. ([\w.]+)[^,"]* expires (\w+)/g)].map(
     ([, tap = '', value = '', left = '']) => ({
@@ -33,8 +36,8 @@ async function noted(exec: Exec, set: string): Promise<Map<string, string[]>> {
 /** One sighting for each of these taps. */
 export async function readSightings(exec: Exec, taps: readonly string[]): Promise<Sighting[]> {
   if (taps.length === 0) return [];
-  const leases = await noted(exec, LEASES);
-  const claims = await noted(exec, CLAIMS);
+  const leases = await readAddressSet(exec, LEASES);
+  const claims = await readAddressSet(exec, CLAIMS);
   return taps.map((tap) => {
     const leased = leases.get(tap)?.[0];
     return { tap, ...(leased && { leased }), claimed: (claims.get(tap) ?? []).slice(0, CLAIMS_MAX).sort() };

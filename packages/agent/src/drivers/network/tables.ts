@@ -1,12 +1,12 @@
 /**
- * The firewall tables of a host's networks, as input for `nft`. They replace the previous ones in one step. Guests can
- * only use their own MACs and addresses, and cannot give addresses or routes to others. Some addresses are the same on
- * every host, so no request for them passes between hosts.
+ * Generates the two firewall tables of a host's networks (`bridge` and `inet`), as input for `nft`. They replace the
+ * previous ones in one step. Guests can only use their own MACs and addresses, and cannot give addresses or routes to
+ * others. Some addresses are the same on every host, so no ARP or neighbour request for them passes between hosts.
  */
 import { createHash } from 'node:crypto';
 import type { Family } from '@n3x/core/model/network/ip';
 import type { HostNetwork, HostNetworks } from '@n3x/core/ports/networks';
-import { bare, familyOf, ofFamily, sharedOf } from './addresses.ts';
+import { familyOf, ofFamily, sharedAddresses, withoutPrefix } from './addresses.ts';
 import { clusterPortRules } from './cluster-ports.ts';
 import { lanRules } from './lan-tables.ts';
 import { namesOf, VXLAN_PORT } from './links.ts';
@@ -20,7 +20,10 @@ export const OFFERS = 'offers';
 /** The sets of the table of bridges that n3xd fills. The kernel fills the others. */
 export const GUEST_SETS = ['taps', 'macs', 'own4', 'own6'] as const;
 
-/** The definition of both tables, and the name of an unused chain in both that tells whether the host has them. */
+/**
+ * `text` defines both tables. `chain` is an unused chain in both, named after a hash of their content. It shows whether
+ * the host has these exact tables.
+ */
 export interface Tables {
   readonly chain: string;
   readonly text: string;
@@ -32,13 +35,16 @@ function set(name: string, type: string, elements: readonly string[]): string {
   return `  set ${name} { type ${type};${content} }`;
 }
 
-/** Hides the addresses that every host has, in one direction of the links between hosts. */
-function hidden(networks: readonly HostNetwork[], direction: 'iifname' | 'oifname'): string[] {
-  // `network check` may ask whether another machine has one. Such a request has no source address (RFC 5227).
+/**
+ * Rules that drop ARP and neighbour discovery for the addresses that all hosts share, in one direction of the uplinks.
+ */
+function hideShared(networks: readonly HostNetwork[], direction: 'iifname' | 'oifname'): string[] {
+  // `network check` may probe whether another machine has such an address. A probe has no source address (RFC 5227),
+  // and must pass.
   const [probe, answer] = direction === 'oifname' ? [' arp saddr ip != 0.0.0.0', ''] : ['', ' arp daddr ip != 0.0.0.0'];
   return networks.flatMap((network) =>
-    sharedOf(network)
-      .map(bare)
+    sharedAddresses(network)
+      .map(withoutPrefix)
       .flatMap((address) => {
         const uplink = `${direction} "${namesOf(network).uplink}"`;
         const discovery = `${uplink} icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert }`;
@@ -49,7 +55,7 @@ function hidden(networks: readonly HostNetwork[], direction: 'iifname' | 'oifnam
   );
 }
 
-/** Other machines on a VLAN do not filter what a host sends, so the host does. */
+/** The chain that filters what a host sends into VLANs. Other machines on a VLAN do not filter it on arrival. */
 function towardsVlans(networks: readonly HostNetwork[]): string[] {
   const vlans = networks.filter(({ carrier }) => carrier.kind === 'vlan');
   if (vlans.length === 0) return [];
@@ -57,14 +63,14 @@ function towardsVlans(networks: readonly HostNetwork[]): string[] {
   const own = ofFamily(
     vlans.flatMap((one) => one.own),
     'ipv4',
-  ).map(bare);
+  ).map(withoutPrefix);
   const rules = [
     'meta l4proto tcp accept',
     'oifname != "n3-upv*" accept',
     ...(own.length === 0 ? [] : [`ip saddr { ${own.join(', ')} } udp dport 67 accept`]),
     'udp dport { 67, 68, 546, 547 } drop',
     'meta l4proto udp accept',
-    ...hidden(vlans, 'oifname'),
+    ...hideShared(vlans, 'oifname'),
   ];
   return chain('vlans', rules, 'filter hook postrouting priority 0');
 }
@@ -99,7 +105,7 @@ function bridgeTable(wanted: HostNetworks): string[] {
       'udp dport { 67, 68, 546, 547 } drop',
       'meta l4proto udp accept',
       'icmpv6 type { nd-router-solicit, nd-router-advert } drop',
-      ...hidden(networks, 'iifname'),
+      ...hideShared(networks, 'iifname'),
     ]),
     // A guest may announce its own IPv6 addresses, and link-local ones.
     ...chain('announces', [
@@ -127,7 +133,8 @@ function bridgeTable(wanted: HostNetworks): string[] {
       'from',
       [
         'iifname "n3-up*" goto uplink',
-        // Most packets, and one lookup tells that they are right. With br_netfilter the host would track them for no purpose.
+        // Fast path for most packets: one lookup verifies their source. With br_netfilter the host would track them for
+        // no purpose.
         'meta pkttype other ether type ip meta l4proto tcp iifname . ether saddr . ip saddr @own4 notrack accept',
         'iifname @taps goto guest',
       ],
@@ -143,7 +150,7 @@ function bridgeTable(wanted: HostNetworks): string[] {
 /** Ports of the host that lead to guests. The rules for the cluster's address come first. */
 function published({ ports, networks }: HostNetworks, ofCluster: readonly string[]): string[] {
   if (ports.length + ofCluster.length === 0) return [];
-  const shared = ofFamily(networks.flatMap(sharedOf), 'ipv4').map(bare);
+  const shared = ofFamily(networks.flatMap(sharedAddresses), 'ipv4').map(withoutPrefix);
   const rules = [
     ...ofCluster,
     // A guest may be a name server for other machines. Its neighbours still ask the host.
@@ -159,14 +166,14 @@ function published({ ports, networks }: HostNetworks, ofCluster: readonly string
   ];
 }
 
-/** Where the host replaces the source address. */
-function translated({ subnets, gateways, external }: HostNetwork): string[] {
+/** Returns the masquerading (source NAT) rules of a network. */
+function masqueradeRules({ subnets, gateways, external }: HostNetwork): string[] {
   return ofFamily(subnets, 'ipv4').flatMap((subnet) => {
     // The answer on a forwarded port must return through the host, and not through the router.
     if (external !== undefined) return [`ct status dnat ip daddr ${subnet} masquerade`];
     if (gateways.length === 0) return [];
     return [
-      // Other machines do not know the way to these guests.
+      // Other machines have no route to these guests.
       `ip saddr ${subnet} ip daddr != ${subnet} oifname != "n3-br*" masquerade`,
       // A guest that uses a port of its host to reach a neighbour must get the answer from the host.
       `ct status dnat ip saddr ${subnet} ip daddr ${subnet} masquerade`,
@@ -177,7 +184,7 @@ function translated({ subnets, gateways, external }: HostNetwork): string[] {
 function routedTable(wanted: HostNetworks): string[] {
   const { networks, peers, ports, lans = [] } = wanted;
   const cluster = clusterPortRules(wanted);
-  // A guest on a bridge would answer its client directly.
+  // Masquerade forwarded ports, because a guest on a bridge of the host would otherwise answer its client directly.
   const leases = lans.flatMap(({ guests }) => guests.flatMap(({ addresses }) => addresses));
   const back = anyOf(
     'ct status dnat ip daddr',
@@ -187,7 +194,7 @@ function routedTable(wanted: HostNetworks): string[] {
   return [
     set('peers4', 'ipv4_addr', ofFamily(peers, 'ipv4')),
     set('peers6', 'ipv6_addr', ofFamily(peers, 'ipv6')),
-    // Whoever can send a packet to this port could otherwise speak to all guests.
+    // Accept VXLAN packets only from other hosts. Anybody who can reach this port could otherwise reach all guests.
     ...chain(
       'from',
       [
@@ -197,7 +204,11 @@ function routedTable(wanted: HostNetworks): string[] {
       ],
       'filter hook input priority -5',
     ),
-    ...chain('out', [...cluster.out, ...back, ...networks.flatMap(translated)], 'nat hook postrouting priority 100'),
+    ...chain(
+      'out',
+      [...cluster.out, ...back, ...networks.flatMap(masqueradeRules)],
+      'nat hook postrouting priority 100',
+    ),
     ...published(wanted, cluster.to),
     ...routedRules(networks),
   ];

@@ -32,20 +32,26 @@ export function masterOf(lan: HostLan): string {
   return isTagged(lan) ? switchNames(lan.bridge).name : lan.bridge;
 }
 
-/** A bridge takes the lowest MTU of its ports. The veth must not hold it back when its owner raises the MTU of the others. */
+/**
+ * Returns the MTU for the switch and its veth. A bridge takes the lowest MTU of its ports, so the veth must follow when
+ * the bridge's owner raises the MTU of the other ports.
+ */
 function mtuFor(found: FoundLinks, { ifname, mtu = 0 }: Link): number {
   const others = [...found.links].filter(([name, link]) => link.master === ifname && !isOfSwitch(name));
   return others.length === 0 ? mtu : Math.max(mtu, Math.min(...others.map(([, link]) => link.mtu ?? 0)));
 }
 
-/** Commands for `ip -batch` that give a bridge its switch. Empty when it has it. Throws if another n3xd has those links. */
+/**
+ * Commands for `ip -batch` that give a bridge its switch. Empty if the switch is already set up. Throws if another n3xd
+ * owns those links.
+ */
 export function switchCommands(found: FoundLinks, bridge: Link, { mark }: Maker): string[] {
   const { ifname = '' } = bridge;
   const { name, inner, outer } = switchNames(ifname);
   const mtu = mtuFor(found, bridge);
   const commands: string[] = [];
   if (!found.links.has(name)) {
-    // A new port is on no VLAN, so it passes nothing until it gets its own.
+    // A new port is on no VLAN, so it passes nothing until n3xd assigns its VLANs.
     const settings = 'vlan_filtering 1 vlan_default_pvid 0 stp_state 0 forward_delay 0 mcast_snooping 0';
     commands.push(`link add name ${name} address ${PORT_MAC} type bridge ${settings}`);
   }
@@ -110,7 +116,7 @@ export function vethMemberships(
   ]);
 }
 
-/** Commands for `bridge -batch` that give a port exactly these VLANs. It loses the wrong ones first. */
+/** Commands for `bridge -batch` that give a port exactly these VLANs. The wrong ones are removed first. */
 export function vlanCommands(port: string, has: readonly VlanRange[], { untagged, tagged }: Membership): string[] {
   const wanted = new Map(tagged.map((vlan) => [vlan, '']));
   if (untagged !== undefined) wanted.set(untagged, ' pvid untagged');

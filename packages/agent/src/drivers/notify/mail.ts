@@ -62,6 +62,6 @@ export async function sendMail(settings: MailSettings, action: NotifyAction, sig
     env: childEnvironment({ PATH: mailPath() }),
   });
   if (code === 0) return;
-  const said = new Redactor().clean(stderr.trim()).replaceAll(/\p{Cc}+/gu, ' ');
-  throw new Error(`sendmail ended with ${spawnError ?? code ?? 'a signal'}${said === '' ? '' : `: ${said}`}`);
+  const errorText = new Redactor().clean(stderr.trim()).replaceAll(/\p{Cc}+/gu, ' ');
+  throw new Error(`sendmail ended with ${spawnError ?? code ?? 'a signal'}${errorText === '' ? '' : `: ${errorText}`}`);
 }

@@ -1,8 +1,11 @@
-/** The words of a notification. Messages of warnings may contain any text of users and guests. */
+/**
+ * Formats the title, the text and the webhook document of a notification. The messages of warnings are untrusted: they
+ * may contain any text from users and guests.
+ */
 import type { Notice } from '@n3x/core/model/channel/channel';
 import type { NotifyAction } from '@n3x/core/ports/notify';
 
-/** ntfy turns a message of 4096 bytes into an attachment. */
+/** Maximum size of a short text. ntfy turns a message of 4096 bytes into an attachment. */
 const SHORT_BYTES = 3_500;
 
 function counted({ notices }: NotifyAction, event: Notice['event']): number {
@@ -28,7 +31,10 @@ function lineOf({ event, warning }: Notice, channel: string): string {
   return line.replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]+/gu, ' ').toWellFormed();
 }
 
-/** A line for each notice. With `isShort`, the last line counts those that do not fit on a phone. */
+/**
+ * Returns one line for each notice. With `isShort`, it stops at `SHORT_BYTES`, and a last line counts the omitted
+ * notices.
+ */
 export function textOf({ notices, dropped, channel }: NotifyAction, isShort = false): string {
   const lines = dropped === 0 ? [] : [`${dropped} older notices were dropped: see "n3xctl cluster status"`];
   let bytes = 0;

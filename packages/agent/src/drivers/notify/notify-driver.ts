@@ -1,4 +1,4 @@
-/** The notify port. It loads the rest of this folder with the first message. */
+/** Implements `NotifyPort`: sends notifications. It loads the rest of this folder only for the first message. */
 import { describeError } from '@n3x/core/base/errors';
 import { type NotifyAction, type NotifyPort, SEND_LIMIT_MS } from '@n3x/core/ports/notify';
 
@@ -17,7 +17,7 @@ export class NotifyDriver implements NotifyPort {
   perform(token: number, action: NotifyAction): void {
     const abort = new AbortController();
     this.#running.add(abort);
-    // A read from a dead disk ignores the signal.
+    // Race against a timer, because a read from a dead disk ignores the abort signal.
     const late = Promise.withResolvers<string>();
     const timer = setTimeout(() => late.resolve(`no answer within ${this.#limitMs / 1000} s`), this.#limitMs).unref();
     const sent = this.#send(action, abort.signal).then(() => undefined, describeError);

@@ -31,6 +31,6 @@ export async function post(
   const status = answer.statusCode ?? 0;
   answer.destroy();
   if (status >= 200 && status < 300) return;
-  const way = status >= 300 && status < 400 ? ': n3x follows no redirect, so give it the final URL' : '';
-  throw new Error(`the server answered ${status} ${STATUS_CODES[status] ?? ''}`.trim() + way);
+  const advice = status >= 300 && status < 400 ? ': n3x follows no redirect, so give it the final URL' : '';
+  throw new Error(`the server answered ${status} ${STATUS_CODES[status] ?? ''}`.trim() + advice);
 }

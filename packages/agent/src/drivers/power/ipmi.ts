@@ -7,7 +7,7 @@ import { exec, type RunResult, toolEnvironment } from '../../base/exec.ts';
 
 /** Time limit in ms for one run. For a status, ipmitool itself gives up on a silent BMC after 6 s. */
 export const IPMI_RUN_MS = 10_000;
-/** The limit of IPMI 2.0. */
+/** Maximum length of a password in IPMI 2.0. */
 const PASSWORD_BYTES = 20;
 
 /** The BMC of `host`, as the host `from` reaches it. */
@@ -15,7 +15,7 @@ export interface BmcAccess {
   readonly bmc: Bmc;
   readonly host: string;
   readonly from: string;
-  /** The end of all runs, by `performance.now()`. */
+  /** The deadline for all runs of ipmitool, on the clock of `performance.now()`. */
   readonly deadline: number;
 }
 
@@ -56,10 +56,11 @@ export class Ipmi {
     const { bmc, deadline } = this.#access;
     const login = ['-H', bmc.address, '-p', String(bmc.port), '-U', bmc.user, '-L', 'OPERATOR', '-E'];
     const cipher = bmc.cipher === undefined ? [] : ['-C', String(bmc.cipher)];
-    // ipmitool repeats a request after these seconds, and a slow BMC would carry out an order twice.
-    const patience = words.includes('status') ? '1' : '5';
+    // Seconds after which ipmitool repeats a request. Commands get longer, because a slow BMC would otherwise carry
+    // them out twice.
+    const retrySeconds = words.includes('status') ? '1' : '5';
     // Without -v, a wrong password and a silent BMC give the same text.
-    const flags = ['-I', 'lanplus', '-v', '-N', patience, '-R', '2', ...login, ...cipher];
+    const flags = ['-I', 'lanplus', '-v', '-N', retrySeconds, '-R', '2', ...login, ...cipher];
     const result = await exec(['ipmitool', ...flags, 'chassis', ...words], {
       env: { ...toolEnvironment(), IPMITOOL_PASSWORD: this.#password },
       timeoutMs: Math.max(1, Math.min(IPMI_RUN_MS, deadline - performance.now())),
@@ -73,7 +74,7 @@ export class Ipmi {
 
   #failure({ spawnError, timedOut, stderr }: RunResult, what: string, ifSilent?: string): N3xError {
     const { bmc, host, from } = this.#access;
-    const it = `the BMC of host ${host} at ${bmc.address}`;
+    const subject = `the BMC of host ${host} at ${bmc.address}`;
     const failed = (message: string) => new N3xError('N3X_DRIVER', message, { details: { host } });
     if (spawnError !== undefined) return failed(`host ${from} cannot run ipmitool (${spawnError}): install it there`);
     const last =
@@ -86,17 +87,19 @@ export class Ipmi {
       )
     ) {
       const advice = ifSilent ?? 'check the address, and that IPMI over LAN is enabled';
-      return new N3xError('N3X_UNREACHABLE', `${it} does not answer ${from} in time: ${advice}`, { details: { host } });
+      return new N3xError('N3X_UNREACHABLE', `${subject} does not answer ${from} in time: ${advice}`, {
+        details: { host },
+      });
     }
     if (/Address lookup/.test(stderr))
       return failed(`host ${from} cannot resolve ${bmc.address}: use the IP address of the BMC`);
     if (/HMAC is invalid/.test(stderr))
-      return failed(`${it} refuses the password of user ${bmc.user}: check secret ${bmc.secret}`);
-    if (/unauthorized name/.test(stderr)) return failed(`${it} has no user ${bmc.user}: set another --user`);
+      return failed(`${subject} refuses the password of user ${bmc.user}: check secret ${bmc.secret}`);
+    if (/unauthorized name/.test(stderr)) return failed(`${subject} has no user ${bmc.user}: set another --user`);
     if (/invalid \w+ algorithm|no matching cipher/.test(stderr))
-      return failed(`${it} refuses the cipher suite: set another --cipher`);
+      return failed(`${subject} refuses the cipher suite: set another --cipher`);
     return failed(
-      `${it} refuses "${what}" (${last.trim().slice(0, 160)}): check its log, and that user ${bmc.user} is an operator`,
+      `${subject} refuses "${what}" (${last.trim().slice(0, 160)}): check its log, and that user ${bmc.user} is an operator`,
     );
   }
 }

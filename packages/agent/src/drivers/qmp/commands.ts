@@ -12,7 +12,7 @@ export function takes<Given extends object | undefined>() {
   const returns = <Result>(result: z.ZodType<Result>): Command<Given, Result> => ({ result });
   return { ...returns(z.unknown()), returns };
 }
-const plain = takes<undefined>();
+const noArguments = takes<undefined>();
 
 type Id = { id: string };
 /** Further options, which depend on a driver. */
@@ -75,18 +75,18 @@ const migration = z.object({
 });
 
 const TABLE = {
-  qmp_capabilities: plain,
-  'query-version': plain.returns(z.object({ qemu: z.object({ major: z.number(), minor: z.number() }) })),
-  'query-commands': plain.returns(names),
+  qmp_capabilities: noArguments,
+  'query-version': noArguments.returns(z.object({ qemu: z.object({ major: z.number(), minor: z.number() }) })),
+  'query-commands': noArguments.returns(names),
   'human-monitor-command': takes<{ 'command-line': string }>().returns(z.string()),
 
-  'query-status': plain.returns(z.object({ status: z.string().regex(/^[\w-]{1,64}$/), running: z.boolean() })),
-  stop: plain,
-  cont: plain,
+  'query-status': noArguments.returns(z.object({ status: z.string().regex(/^[\w-]{1,64}$/), running: z.boolean() })),
+  stop: noArguments,
+  cont: noArguments,
 
-  'query-iothreads': plain.returns(z.array(z.unknown())),
-  'query-cpus-fast': plain.returns(z.array(z.object({ 'qom-path': z.string() }))),
-  'query-chardev': plain.returns(
+  'query-iothreads': noArguments.returns(z.array(z.unknown())),
+  'query-cpus-fast': noArguments.returns(z.array(z.object({ 'qom-path': z.string() }))),
+  'query-chardev': noArguments.returns(
     z.array(z.object({ label: z.string(), filename: z.string(), 'frontend-open': z.boolean() })),
   ),
   'qom-list': takes<{ path: string }>().returns(names),
@@ -94,7 +94,7 @@ const TABLE = {
   device_add: takes<Options>(),
   device_del: takes<Id>(),
 
-  'query-block': plain.returns(z.array(z.object({ device: z.string(), inserted: medium.optional() }))),
+  'query-block': noArguments.returns(z.array(z.object({ device: z.string(), inserted: medium.optional() }))),
   'query-named-block-nodes': takes<{ flat: true }>().returns(z.array(blockNode)),
   block_resize: takes<{ device: string; size: number }>(),
   'blockdev-add': takes<{ driver: string; 'node-name': string } & Options>(),
@@ -105,7 +105,7 @@ const TABLE = {
   transaction: takes<{ actions: readonly { type: string; data: Options }[] }>(),
   'block-dirty-bitmap-remove': takes<{ node: string; name: string }>(),
 
-  'query-block-jobs': plain.returns(z.array(blockJob)),
+  'query-block-jobs': noArguments.returns(z.array(blockJob)),
   'blockdev-mirror': takes<Mirror>(),
   'block-job-cancel': takes<{ device: string }>(),
   'block-job-change': takes<Id & { type: 'mirror'; 'copy-mode': 'write-blocking' }>(),
@@ -116,20 +116,20 @@ const TABLE = {
   'job-dismiss': takes<Id>(),
 
   'nbd-server-start': takes<{ addr: { type: 'unix' | 'inet'; data: Options } }>(),
-  'nbd-server-stop': plain,
+  'nbd-server-stop': noArguments,
   'block-export-add': takes<
     Id & { type: 'nbd'; 'node-name': string; name: string; writable: boolean; bitmaps?: string[] }
   >(),
   'block-export-del': takes<Id & { mode: 'hard' }>(),
-  'query-block-exports': plain.returns(z.array(z.object({ id: z.string() }))),
+  'query-block-exports': noArguments.returns(z.array(z.object({ id: z.string() }))),
 
-  'query-migrate': plain.returns(migration),
+  'query-migrate': noArguments.returns(migration),
   'migrate-set-capabilities': takes<{ capabilities: readonly { capability: string; state: boolean }[] }>(),
   'migrate-set-parameters': takes<MigrationParameters>(),
   migrate: takes<{ uri: string }>(),
   'migrate-incoming': takes<{ uri: string }>(),
   'migrate-continue': takes<{ state: 'pre-switchover' }>(),
-  migrate_cancel: plain,
+  migrate_cancel: noArguments,
   'announce-self': takes<{ initial: number; step: number; max: number; rounds: number }>(),
 };
 

@@ -1,4 +1,7 @@
-/** Lines on a Unix socket of a hypervisor or a guest agent. Their length and every wait have a limit. */
+/**
+ * Reads and writes lines on a Unix socket of a hypervisor or a guest agent. It limits the size of unread data, and
+ * every wait.
+ */
 import type { Socket } from 'node:net';
 import { connectOwned, type ProcessSocket } from '../../base/owned-socket.ts';
 
@@ -57,7 +60,7 @@ export class LineSocket {
     }
   }
 
-  /** Closes this process's end. A guard that shares the connection keeps it. */
+  /** Closes this process's end. An undo guard that shares the connection keeps it open. */
   close(): void {
     this.socket.destroy();
   }

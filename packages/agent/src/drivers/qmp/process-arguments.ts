@@ -4,14 +4,14 @@ import { readFile } from '../../base/disk.ts';
 import type { ProcessSocket } from '../../base/owned-socket.ts';
 
 /** The values of a flag in the arguments of a process. */
-export async function valuesOf(pid: number, flag: string): Promise<string[]> {
+export async function flagValues(pid: number, flag: string): Promise<string[]> {
   const words = (await readFile(`/proc/${pid}/cmdline`, 'utf8')).split('\0');
   return words.flatMap((word, at) => (word === flag ? (words[at + 1] ?? []) : []));
 }
 
 /** The control socket of a process. Undefined when it has none. */
 export async function controlSocket(pid: number): Promise<ProcessSocket | undefined> {
-  const qmp = (await valuesOf(pid, '-qmp')).find((value) => value.startsWith('unix:'));
+  const qmp = (await flagValues(pid, '-qmp')).find((value) => value.startsWith('unix:'));
   const path = qmp?.slice('unix:'.length).split(',')[0];
   return path === undefined || path === '' ? undefined : socketOf(pid, path);
 }
@@ -21,7 +21,10 @@ export function socketOf(pid: number, path: string): ProcessSocket {
   return { path: pathOf(pid, path), pid };
 }
 
-/** A path in the arguments of a process, for use by this one. The process decides where it leads. */
+/**
+ * Resolves a path from the arguments of a process, so that n3xd can open it. That process controls where the path
+ * leads.
+ */
 export function pathOf(pid: number, path: string): string {
   return path.startsWith('/') ? path : `/proc/${pid}/cwd/${path}`;
 }

@@ -6,7 +6,7 @@ import { COMMANDS, type CommandName, type Given, type Result } from './commands.
 import { LineSocket } from './line-socket.ts';
 import { request } from './request.ts';
 
-/** Default time in ms for one answer. It suits questions that are repeated anyway. */
+/** Default time limit in ms for one answer. It suits queries that are repeated anyway. */
 const ANSWER_MS = 2_000;
 
 const eventSchema = z.object({
@@ -18,7 +18,7 @@ const eventSchema = z.object({
 type Call<Name extends CommandName> =
   Given<Name> extends undefined ? [given?: undefined, timeoutMs?: number] : [given: Given<Name>, timeoutMs?: number];
 
-/** One connection. Calls take turns. */
+/** One connection to a control socket. Concurrent calls run one after another. */
 export class Qmp {
   readonly lines: LineSocket;
   readonly #answerMs: number;
@@ -34,11 +34,15 @@ export class Qmp {
     return await Qmp.greet(await LineSocket.open(socket), answerMs);
   }
 
-  /** Takes over a new connection, and waits `turnMs` for its turn. Closes it before a rejection. */
+  /**
+   * Performs the handshake on a new connection. Waits up to `turnMs` for QEMU to finish with another client. Closes the
+   * connection before it rejects.
+   */
   static async greet(lines: LineSocket, answerMs: number, turnMs = answerMs): Promise<Qmp> {
     const qmp = new Qmp(lines, answerMs);
     try {
-      // Requests that are sent before the greeting would be run after this side has given up.
+      // Wait for the greeting first. QEMU would run requests that are sent before it, even after this side has given
+      // up.
       await lines.line(performance.now() + turnMs);
       await qmp.execute('qmp_capabilities');
       return qmp;

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import type { LineSocket } from './line-socket.ts';
 
-/** Maximum length of a reason that go into a message. */
+/** Maximum number of characters of an error's description that a message quotes. */
 const REASON_MAX = 300;
 
 const answerSchema = z.object({

@@ -17,9 +17,9 @@ import { askDisk, type Disk, findSmartctl, listDisks, needsUnit, RUN_MS, type Sm
 
 /** Time in ms between two polls. */
 const POLL_MS = 30 * 60_000;
-/** Time in ms for which polls leave unused platters alone. A question may restart the timer that lets them sleep. */
+/** Time in ms for which polls skip an idle rotating disk. A query may restart its spin-down timer. */
 const REST_MS = 24 * 3_600_000;
-/** Programs at a time. Each start holds the event loop for some ms. */
+/** Maximum number of concurrent runs of smartctl. Each start blocks the event loop for some ms. */
 const RUNS_MAX = 8;
 
 /** What is known about a disk now. `late`: it has not answered yet. */
@@ -38,7 +38,7 @@ export interface DiskHealthOptions {
   readonly exec: Exec;
   /** The directory with `sys`, `dev`, `proc` and `run`. */
   readonly root: string;
-  /** Where the records outlast n3xd. */
+  /** The file that keeps the records across restarts of n3xd. */
   readonly kept?: { readonly path: string; readonly journal: Pick<JournalPort, 'log'> };
 }
 
@@ -46,7 +46,7 @@ export interface DiskHealthOptions {
 export class DiskHealth {
   readonly #options: DiskHealthOptions;
   readonly #slots = new Slots(RUNS_MAX);
-  /** All by the keys of the disks. */
+  /** These three maps use the `key` of a disk. */
   readonly #records = new Map<string, DiskRecord>();
   readonly #running = new Map<string, Promise<Report>>();
   readonly #asked = new Map<string, { readonly atMs: number; readonly activity: string | undefined }>();
@@ -87,7 +87,7 @@ export class DiskHealth {
     return all.length === 0 ? {} : { troubledDisks: all.slice(0, TROUBLED_DISKS_MAX) };
   }
 
-  /** Polls until `signal` ends that. `onChange` tells of new {@link facts}, also from a {@link survey}. */
+  /** Polls until `signal` aborts. Calls `onChange` when {@link facts} change, also after a {@link survey}. */
   watch(signal: AbortSignal, onChange: () => void): void {
     const watcher = new Watcher({
       inspect: async () => {
@@ -124,7 +124,10 @@ export class DiskHealth {
     return { disks: await Promise.all(states) };
   }
 
-  /** The kernel still lists a dead disk, but may have lost its size and its id. Its trouble stays until it is gone. */
+  /**
+   * Lists the disks, and matches a dead disk to its record by name. The kernel still lists a dead disk, but may have
+   * lost its size and its id. Its warning must stay until the disk is removed.
+   */
   async #list(): Promise<Disk[]> {
     const all = await listDisks(this.#options.root);
     return all.flatMap((disk) => {
@@ -142,7 +145,9 @@ export class DiskHealth {
     return activity !== undefined && last?.activity === activity && performance.now() - last.atMs < REST_MS;
   }
 
-  /** A disk gets no second program while one waits for it. That one gives up its slot, because it may never end. */
+  /**
+   * Runs smartctl for a disk, or joins the run in progress. A run may never end, so it frees its slot after `RUN_MS`.
+   */
   #ask(smartctl: Smartctl, disk: Disk): Promise<Report> {
     const { key, activity } = disk;
     const known = this.#running.get(key);

@@ -3,10 +3,13 @@ import type { DiskTrouble } from '@n3x/core/model/host/disk-trouble';
 import { z } from 'zod';
 import { type Findings, type Health, SECTIONS } from './report.ts';
 
-/** Time in ms for which a count warns after it has risen. It never falls, so its warning could not end otherwise. */
-const NEWS_MS = 7 * 86_400_000;
+/**
+ * Time in ms for which a rise of a damage counter causes a warning. Counters never fall, so the warning could not end
+ * otherwise.
+ */
+const RISE_WARNING_MS = 7 * 86_400_000;
 
-/** The last health of a disk. It stands while the disk sleeps. */
+/** The last known health of a disk. It stays valid while the disk sleeps. */
 export const recordSchema = z.object({
   serial: z.string().max(64),
   model: z.string().max(64),
@@ -20,7 +23,7 @@ export const recordSchema = z.object({
   ),
   /** The kernel's name for it at its last report. */
   name: z.string().optional(),
-  /** The wall clock when a count was last seen to rise. Absent once that is old news. */
+  /** Wall time at which a counter was last seen to rise. Absent once that rise no longer causes a warning. */
   roseAtMs: z.number().optional(),
 });
 /** The last health of a disk. */
@@ -37,8 +40,8 @@ function findingsOf({ sections }: Health): Findings {
 }
 
 /**
- * The record after a new report. A disk that gets worse answers less, so what the report lacks stays. A clock that has jumped
- * in either direction ends the news, at worst.
+ * Returns the record after a new report. A failing disk reports less, so sections that the report lacks are kept. If
+ * the clock jumps in either direction, the warning about a rise ends early, at worst.
  */
 export function nextRecord(kept: DiskRecord | undefined, health: Health, wallMs: number): DiskRecord {
   const before = health.serial === '' || kept?.serial === health.serial ? kept : undefined;
@@ -50,7 +53,7 @@ export function nextRecord(kept: DiskRecord | undefined, health: Health, wallMs:
   const known = before === undefined ? {} : findingsOf(before).counts;
   const hasRisen = Object.entries(findingsOf(next).counts).some(([name, count]) => count > (known[name] ?? 0));
   const roseAtMs = hasRisen ? wallMs : before?.roseAtMs;
-  return roseAtMs !== undefined && Math.abs(wallMs - roseAtMs) < NEWS_MS ? { ...next, roseAtMs } : next;
+  return roseAtMs !== undefined && Math.abs(wallMs - roseAtMs) < RISE_WARNING_MS ? { ...next, roseAtMs } : next;
 }
 
 /** The counts of a disk, such as `reallocated sectors: 8`. */
@@ -60,7 +63,7 @@ export function countsText(record: DiskRecord): string {
     .join(', ');
 }
 
-/** The problem of the disk with this kernel name. Undefined if it needs nobody. */
+/** Returns the problem of the disk with this kernel name, or undefined if it needs no attention. */
 export function troubleOf(name: string, record: DiskRecord): DiskTrouble | undefined {
   const { serial, model, roseAtMs } = record;
   const { failing, degraded } = findingsOf(record);

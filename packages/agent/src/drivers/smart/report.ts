@@ -1,8 +1,14 @@
-/** Judges the output of `smartctl --json`. Sources: smartctl(8), and the printing code of smartmontools 7.3 and later. */
+/**
+ * Turns the output of `smartctl --json` into findings about a disk's health. Sources: smartctl(8), and the printing
+ * code of smartmontools 7.3 and later.
+ */
 import { z } from 'zod';
-import { hardwareWord } from '../host/disks.ts';
+import { cleanHardwareText } from '../host/disks.ts';
 
-/** The exit codes that n3xd asks for. Both have the bit of a wrong command line with another one, which never happens otherwise. */
+/**
+ * The exit codes that n3x passes to `--nocheck`. Each combines the bit for a wrong command line with another bit, which
+ * smartctl never does by itself.
+ */
 export const EXIT = { asleep: 3, sleepUnknown: 5 } as const;
 /** The bit of the exit code for a wrong command line, or for an unknown type of device. */
 const UNKNOWN_TYPE_BIT = 1;
@@ -18,17 +24,17 @@ export const SECTIONS = ['status', 'attributes', 'defects', 'wear', 'tests'] as 
 export interface Health {
   readonly serial: string;
   readonly model: string;
-  /** Only those that the disk has answered. */
+  /** Only the sections for which the disk has answered. */
   readonly sections: Partial<Record<(typeof SECTIONS)[number], Findings>>;
 }
 
-/** What one section tells. The texts continue the name of the disk. */
+/** The findings of one section. In a message, each text follows the name of the disk. */
 export interface Findings {
   /** Why it loses data, or expects to. */
   readonly failing: readonly string[];
   /** Wear and heat. */
   readonly degraded: readonly string[];
-  /** Damage that it has dealt with, by its name. These counts never fall. */
+  /** Counters of damage that the disk has dealt with, by name. They never fall. */
   readonly counts: Readonly<Record<string, number>>;
 }
 
@@ -39,7 +45,7 @@ export type Report =
   | { readonly type: 'none' }
   | { readonly type: 'unreadable'; readonly reason: string };
 
-/** A part with an unexpected form must not hide the others. */
+/** Makes a field optional, and ignores it if it has an unexpected form. So one bad part does not hide the others. */
 const maybe = <T extends z.ZodType>(schema: T) => schema.optional().catch(undefined);
 const number = maybe(z.number());
 const coded = z.object({ value: z.number() });
@@ -151,7 +157,7 @@ function attributeFindings(output: Output): Findings {
   const belowLimit = output.ata_smart_attributes?.table.filter((one) => one.when_failed === 'now') ?? [];
   return findings(
     [pending > 0 && `cannot read ${pending} pending sector${pending === 1 ? '' : 's'}`],
-    belowLimit.slice(0, 2).map(({ name }) => `has reached the limit of ${hardwareWord(name).slice(0, 32)}`),
+    belowLimit.slice(0, 2).map(({ name }) => `has reached the limit of ${cleanHardwareText(name).slice(0, 32)}`),
     {
       'reallocated sectors': attribute(output, 5, /Realloc|Retired|Bad_Bl/),
       'uncorrectable sectors': attribute(output, 198, /^Offline_Unc/),
@@ -163,10 +169,10 @@ function healthOf(output: Output): Health {
   const { nvme_smart_health_information_log: nvme, smart_status: status } = output;
   const { scsi_grown_defect_list: defects, scsi_percentage_used_endurance_indicator: used } = output;
   const tests = output.ata_smart_self_test_log ?? output.nvme_self_test_log ?? output['scsi_self_test_0'];
-  // If the disk does not answer its health check, smartctl lets it pass by its attributes.
+  // If the disk does not answer its health check, smartctl guesses "passed" from its attributes.
   const isGuess = status?.passed === true && (output.smartctl.exit_status & FAILED_COMMAND_BIT) !== 0;
   const sections: Health['sections'] = {};
-  // For NVMe, the verdict of smartctl only repeats the bits, and heat is among them.
+  // For NVMe, smartctl's verdict only repeats the critical warning bits. Those include heat, which is not a failure.
   if (nvme !== undefined) sections.status = nvmeFindings(nvme);
   else if (status !== undefined && !isGuess)
     sections.status = findings([!status.passed && 'fails its own health check']);
@@ -175,8 +181,8 @@ function healthOf(output: Output): Health {
   if (used !== undefined) sections.wear = findings([], [wear(used)]);
   if (tests !== undefined) sections.tests = findings([hasFailedTest(output) && 'has failed a self-test']);
   return {
-    serial: hardwareWord(output.serial_number ?? '').slice(0, 64),
-    model: hardwareWord(output.model_name ?? output.scsi_model_name ?? '').slice(0, 64),
+    serial: cleanHardwareText(output.serial_number ?? '').slice(0, 64),
+    model: cleanHardwareText(output.model_name ?? output.scsi_model_name ?? '').slice(0, 64),
     sections,
   };
 }
@@ -190,20 +196,24 @@ function parsed(text: string): Output | undefined {
   }
 }
 
-/** Judges the standard output of one run. Undefined if that is no report of smartctl. */
+/** Parses the standard output of one run. Returns undefined if it is not a report of smartctl. */
 export function reportOf(text: string, isUsb: boolean): Report | undefined {
   const output = parsed(text);
   if (output === undefined) return undefined;
   const { exit_status: code, messages = [] } = output.smartctl;
   if (code === EXIT.asleep) return { type: 'asleep' };
   if (code === EXIT.sleepUnknown) return { type: 'unreadable', reason: 'it does not report whether it is in standby' };
-  // The other bits also tell of old errors and of commands that a healthy disk lacks, so only the data decides.
+  // The other exit bits are also set for old errors and for commands that a healthy disk lacks, so only the data
+  // decides.
   if ((output.smart_status ?? output.ata_smart_attributes ?? output.nvme_smart_health_information_log) !== undefined)
     return { type: 'health', health: healthOf(output) };
   const { available = true, enabled = true } = output.smart_support ?? {};
   if (available && !enabled) return { type: 'unreadable', reason: 'its SMART is switched off' };
-  // The report names a device only after it has opened.
+  // The report has a `device` only if smartctl could open it.
   const isBridgeMute = isUsb && ((code & UNKNOWN_TYPE_BIT) !== 0 || output['device'] !== undefined);
   if (!available || isBridgeMute || code === 0) return { type: 'none' };
-  return { type: 'unreadable', reason: hardwareWord(messages[0]?.string ?? `smartctl has ended with code ${code}`) };
+  return {
+    type: 'unreadable',
+    reason: cleanHardwareText(messages[0]?.string ?? `smartctl has ended with code ${code}`),
+  };
 }

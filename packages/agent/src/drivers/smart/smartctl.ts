@@ -4,7 +4,7 @@ import { hasCapabilities } from '../../base/capabilities.ts';
 import { readFile, realpath } from '../../base/disk.ts';
 import { type Exec, type RunResult, toolEnvironment } from '../../base/exec.ts';
 import { exists, namesIn } from '../../base/files.ts';
-import { hardwareWord } from '../host/disks.ts';
+import { cleanHardwareText } from '../host/disks.ts';
 import { EXIT, type Report, reportOf } from './report.ts';
 
 /** Time limit in ms for one run. */
@@ -24,7 +24,7 @@ export interface Disk {
   readonly isUsb: boolean;
   /** Whether the kernel has powered it down. Opening it would power it up. */
   readonly isSuspended: boolean;
-  /** The counts of its reads and writes, if it has platters. */
+  /** The counts of its reads and writes, which show whether it is in use. Undefined unless it is a rotating disk. */
   readonly activity: string | undefined;
 }
 
@@ -36,7 +36,7 @@ export async function listDisks(root: string): Promise<Disk[]> {
     const place = join(root, 'sys/block', name);
     // Each kind of disk lacks some of these files, or fails to read them.
     const read = async (file: string) => (await readFile(join(place, file), 'utf8').catch(() => '')).trim();
-    // A container lists the disks of its machine.
+    // In a container, sysfs lists the machine's disks although their devices are missing.
     if (!(await exists(join(root, 'dev', name)))) continue;
     const [reads, , , , writes] = (await read('stat')).split(/\s+/);
     disks.push({
@@ -60,7 +60,7 @@ export async function findSmartctl(root: string): Promise<string | undefined> {
   return undefined;
 }
 
-/** Whether smartctl needs a unit of its own, because the service of n3xd has given up the rights for it. */
+/** Whether smartctl must run in a separate systemd unit, because the service of n3xd lacks the capabilities for it. */
 export async function needsUnit(root: string): Promise<boolean> {
   if (!(await exists(join(root, 'run/systemd/system')))) return false;
   const status = await readFile(join(root, 'proc/self/status'), 'utf8');
@@ -91,7 +91,9 @@ function inUnit(command: readonly string[], device: string): Parameters<Exec>[0]
 }
 
 function complaint({ stderr, spawnError, code }: RunResult): string {
-  return hardwareWord(spawnError ?? (stderr.split('\n')[0] || `smartctl has ended with code ${code}, and no report`));
+  return cleanHardwareText(
+    spawnError ?? (stderr.split('\n')[0] || `smartctl has ended with code ${code}, and no report`),
+  );
 }
 
 /** How smartctl is run. */
@@ -107,12 +109,13 @@ export async function askDisk({ exec, program, hasUnit, signal }: Smartctl, disk
   if (disk.isEmpty) return { type: 'unreadable', reason: 'its size is 0' };
   if (disk.isSuspended) return { type: 'asleep' };
   const device = `/dev/${disk.name}`;
-  // smartctl would ask a disk that cannot say whether it sleeps. That does no harm without platters.
+  // Without the second code, smartctl would query a disk that cannot say whether it sleeps. That is harmless unless it
+  // is a rotating disk.
   const codes = disk.activity === undefined ? [EXIT.asleep] : [EXIT.asleep, EXIT.sleepUnknown];
   const command = [
     program,
     ...['--json=c', '--info', '--health', '--attributes', '--log=selftest', `--nocheck=standby,${codes.join(',')}`],
-    // The search for the type may wake the disk.
+    // Name the device type, because detecting it may wake the disk.
     ...(disk.isAta && !disk.isUsb ? ['--device=sat'] : []),
     device,
   ] as const;

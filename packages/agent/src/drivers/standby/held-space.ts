@@ -37,7 +37,10 @@ export function requireFreeSpace(bytes: number, { size, free }: DiskSpace): void
   throw new DriverFailure(DISK_FULL, message, true);
 }
 
-/** Counts the space. It asks Nix about all runners only at first, and when the limit seems to be reached. */
+/**
+ * Tracks the space of the held runners. It asks Nix to measure them all only the first time, and when the limit seems
+ * to be reached.
+ */
 export class HeldSpace {
   readonly #measure: (runners: readonly string[]) => Promise<Closure>;
   /** Every path that is held, and perhaps some that no longer are. Undefined until it was measured. */
@@ -58,22 +61,23 @@ export class HeldSpace {
 
   /** Call this when a runner is held. */
   add(closure: Closure): void {
-    this.#bytes += this.#more(closure);
+    this.#bytes += this.#extraBytes(closure);
     for (const [path, bytes] of closure) this.#paths?.set(path, bytes);
   }
 
-  #more(closure: Closure): number {
+  #extraBytes(closure: Closure): number {
     let sum = 0;
     for (const [path, bytes] of closure) if (this.#paths?.has(path) !== true) sum += bytes;
     return sum;
   }
 
   /**
-   * Throws `OverLimit` unless `closure` fits beside the runners of the `others`. `replaces`: a further runner is held
-   * now, and this one takes its place. If it does not after all, this count is too low.
+   * Throws `OverLimit` unless `closure` fits beside the `others`, the runners that stay held. `replaces` means that
+   * `closure` replaces a runner that is held now and is not among them. If that replacement then fails, the tracked
+   * total is too low.
    */
   async require(closure: Closure, others: readonly string[], replaces: boolean, limitMib: number): Promise<void> {
-    const fits = (): boolean => this.#bytes + this.#more(closure) <= limitMib * MIB;
+    const fits = (): boolean => this.#bytes + this.#extraBytes(closure) <= limitMib * MIB;
     if (this.#paths === undefined || (!fits() && (replaces || !this.#isExact))) {
       // A release during the measurement makes it inexact again.
       this.#isExact = true;

@@ -1,6 +1,7 @@
 /**
- * Holds the runners of other hosts' VMs, and of commits that wait. Each is a link, `<gcroots>/.standby/<vm>`, that Nix has as a root. Beside the links, only
- * a runner that this host has built itself needs a record.
+ * Holds runners in this host's store in advance: those of other hosts' VMs, and those built from commits that are not
+ * deployed yet. Each is a link, `<gcroots>/.standby/<vm>`, that Nix has as a GC root. Beside the links, only a runner
+ * that this host has built itself needs a record.
  */
 
 import { join } from 'node:path';
@@ -9,7 +10,7 @@ import { CANCELLED, type DriverOutcome, type DriverVm } from '@n3x/core/ports/dr
 import type { JournalPort } from '@n3x/core/ports/journal';
 import {
   type HeldRunner,
-  isAhead,
+  isBuiltAhead,
   NOT_BUILT,
   NOT_COPIED,
   type StandbyAction,
@@ -38,7 +39,7 @@ import { type DiskSpace, HeldSpace, requireFreeSpace, storeSpace } from './held-
 const POLL_MS = 60_000;
 /** Maximum number of hosts that one attempt asks. */
 const PEERS_MAX = 4;
-/** Free space in bytes that a build must find. A guess for a small NixOS and its store disk. */
+/** Free space in bytes that a build needs. An estimate for a small NixOS and its store disk. */
 const BUILD_BYTES = 2 * 2 ** 30;
 
 /** How the driver is set up. */
@@ -57,14 +58,17 @@ export interface StandbyDriverOptions {
   readonly silenceMs?: number;
 }
 
-/** The standby port of a host. */
+/** The `StandbyPort` of a real host. */
 export class StandbyDriver implements StandbyPort {
   readonly #options: StandbyDriverOptions;
   readonly #directory: string;
   readonly #running = new Map<number, { readonly abort: AbortController; readonly ended: Promise<void> }>();
   /** Runners by the name of their VM. Undefined before the first poll. */
   #held: Map<string, string> | undefined;
-  /** The same with the runners in the log that they stand for. */
+  /**
+   * By the name of its VM, what each held runner stands for: the runner or commit that was asked for. A runner that
+   * this host has built may have a different path.
+   */
   #claimed = new Map<string, string>();
   #space = this.#newSpace();
   /** Counts actions, so that a poll can tell whether one has come in between. */
@@ -135,7 +139,7 @@ export class StandbyDriver implements StandbyPort {
       )
       .then((outcome) => {
         this.#running.delete(token);
-        // The count may already leave out the runner that was to be replaced.
+        // The tracked space may already omit the runner that was to be replaced, so measure again.
         if (!outcome.ok && this.#held?.has(action.name) === true) this.#space = this.#newSpace();
         if (!this.#isWatching) return;
         if (outcome.ok) this.#watcher.report(this.#list());
@@ -154,7 +158,7 @@ export class StandbyDriver implements StandbyPort {
   }
 
   async #buildAhead({ name, runner, vm }: Extract<StandbyAction, { type: 'build' }>, signal: AbortSignal) {
-    // The root comes before the build gives up its own.
+    // Add the standby root before the build releases its own root.
     await this.#options.builds.build(vm, runner, signal, async (built) => {
       await mkdir(this.#directory, { recursive: true });
       await this.#link(name, built);
@@ -166,11 +170,11 @@ export class StandbyDriver implements StandbyPort {
 
   async #hold({ name, runner, vm }: Extract<StandbyAction, { type: 'hold' }>, signal: AbortSignal): Promise<void> {
     if (!isRunnerPath(runner)) throw new DriverFailure(NOT_COPIED, 'was given a runner that is not a store path', true);
-    const build = async (own: DriverVm) => this.#root(name, await this.#build(own, runner, signal), signal);
+    const build = async (own: DriverVm) => this.#holdRunner(name, await this.#build(own, runner, signal), signal);
     if (vm?.claimed !== undefined) await build(vm);
     else {
       try {
-        await this.#root(name, runner, signal);
+        await this.#holdRunner(name, runner, signal);
         await this.#options.builds.forget(name);
       } catch (error) {
         if (vm === undefined || !(error instanceof DriverFailure) || error.reason !== NOT_COPIED) throw error;
@@ -180,12 +184,15 @@ export class StandbyDriver implements StandbyPort {
     this.#claimed.set(name, runner);
   }
 
-  /** The size of a runner is known only after its build. */
+  /**
+   * Builds a runner here, unless an earlier build exists. Its size is known only afterwards, so the space checks are
+   * estimates.
+   */
   async #build(vm: DriverVm, claimed: string, signal: AbortSignal): Promise<string> {
     const { builds, diskSpace = storeSpace, journal } = this.#options;
     const before = await builds.find(vm.name, claimed);
     if (before !== undefined) return before.built.runner;
-    await this.#requireRoom(vm.name, new Map([[claimed, 1]]));
+    await this.#requireSpace(vm.name, new Map([[claimed, 1]]));
     requireFreeSpace(BUILD_BYTES, await diskSpace());
     try {
       const runner = await builds.build(vm, claimed, signal);
@@ -197,13 +204,13 @@ export class StandbyDriver implements StandbyPort {
     }
   }
 
-  /** Makes a runner the VM's root. It is copied if it is missing. */
-  async #root(name: string, runner: string, signal: AbortSignal): Promise<void> {
+  /** Holds a runner for a VM by making it a GC root. It is copied first if it is missing. */
+  async #holdRunner(name: string, runner: string, signal: AbortSignal): Promise<void> {
     await mkdir(this.#directory, { recursive: true });
     const store = this.#store(name);
     const isHere = (await invalidOf(store, [runner])).length === 0;
     const closure = isHere ? await sizesOf(store, [runner]) : await this.#copy(name, runner, store, signal);
-    if (isHere) await this.#requireRoom(name, closure);
+    if (isHere) await this.#requireSpace(name, closure);
     await this.#link(name, runner);
     this.#space.add(closure);
     this.#held?.set(name, runner);
@@ -218,21 +225,21 @@ export class StandbyDriver implements StandbyPort {
     if (this.#held?.has(name) === true) this.#space.released();
   }
 
-  async #requireRoom(name: string, closure: Closure): Promise<void> {
+  async #requireSpace(name: string, closure: Closure): Promise<void> {
     const others = [...(this.#held ?? [])].flatMap(([vm, runner]) =>
-      vm === name || runner === '' || isAhead(this.#claimed.get(vm)) ? [] : [runner],
+      vm === name || runner === '' || isBuiltAhead(this.#claimed.get(vm)) ? [] : [runner],
     );
     await this.#space.require(closure, others, this.#held?.has(name) === true, this.#options.settings().limitMib);
   }
 
-  /** Copies the runner from the first host that sends it, if there is room. Returns its closure. */
+  /** Copies the runner from the first host that sends it, if there is enough space. Returns its closure. */
   async #copy(name: string, runner: string, store: StoreOptions, signal: AbortSignal): Promise<Closure> {
     const { peers, diskSpace = storeSpace, journal } = this.#options;
     const problems: string[] = [];
     for (const peer of peers(name, runner).slice(0, PEERS_MAX)) {
       try {
         const closure = await askSizes(peer, runner, store, signal);
-        await this.#requireRoom(name, closure);
+        await this.#requireSpace(name, closure);
         const missing = await invalidOf(store, [...closure.keys()]);
         const bytes = missing.reduce((sum, path) => sum + (closure.get(path) ?? 0), 0);
         requireFreeSpace(bytes, await diskSpace());

@@ -23,7 +23,7 @@ import { Watcher } from '../../base/watcher.ts';
 import { announceSize } from '../guests/guest-disks.ts';
 import type { Guests } from '../guests/running-guests.ts';
 import { guardedPath } from '../microvm/place-state.ts';
-import { needRoom, type VolumeSource } from './copy/copy-link.ts';
+import { requirePoolSpace, type VolumeSource } from './copy/copy-link.ts';
 import { logReceived } from './copy/range-receiver.ts';
 import { adoptPlace, releasePlace } from './declared/transfer.ts';
 import { copyData } from './images/image-data.ts';
@@ -51,7 +51,10 @@ const MIB = 1_048_576;
 const POLL_MS = 5_000;
 /** Maximum number of concurrent copies of volumes into one pool, and of snapshots. Others wait. */
 const MAX_COPIES = 2;
-/** A first replica or a comparison can take hours. So many of them go on beside the others, once they have taken so long. */
+/**
+ * A first replica or a comparison can take hours. After `afterMs`, up to `maximum` such fetches continue without
+ * counting against the usual limit.
+ */
 const LONG_FETCH = { maximum: 8, afterMs: 10_000 } as const;
 
 export interface VolumeDriverOptions {
@@ -112,7 +115,7 @@ export class VolumeDriver implements VolumePort {
   readonly #admissions = new KeyedQueue();
   readonly #copies = new Set<Promise<void>>();
   #copying = new AbortController();
-  /** When to remove leftovers again. LVM and ZFS keep a device for as long as a process has it open. */
+  /** When to retry removing leftovers. LVM and ZFS keep a device for as long as a process has it open. */
   #sweepAtMs = Number.POSITIVE_INFINITY;
   #failedSweeps = 0;
 
@@ -175,7 +178,8 @@ export class VolumeDriver implements VolumePort {
 
   /**
    * Prepares the volumes of a VM whose runner is about to start: checks each one again, stamps it with the VM's epoch,
-   * and links it at `linkOf` its name. If it rejects, which it does with a `DriverFailure`, nothing must start.
+   * and links it at the path that `linkOf` returns. If this rejects, which it does with a `DriverFailure`, the VM must
+   * not start.
    */
   async attach(vm: Pick<DriverVm, 'name' | 'epoch' | 'volumes'>, linkOf: (image: string) => string): Promise<void> {
     const volumes = await this.#linkMirrors(vm, linkOf);
@@ -262,7 +266,8 @@ export class VolumeDriver implements VolumePort {
     const all = await measurePools(pools, this.#options.journal, this.store.reads);
     for (const { name, sizeMib, can } of all) {
       const attempts = (this.#unmeasured.get(name)?.attempts ?? 0) + 1;
-      // A pool with a size answers, and only has a wrong setting. Its admin waits for the effect of a correction.
+      // A pool that reports a size works, and only has a wrong setting. Retry soon, because its admin waits for a
+      // correction to show.
       const delayMs = sizeMib > 0 ? Math.min(POLL_MS, backoffDelay(attempts)) : backoffDelay(attempts);
       if (sizeMib > 0 && can?.snapshots !== 'none') this.#unmeasured.delete(name);
       else this.#unmeasured.set(name, { attempts, dueMs: performance.now() + delayMs });
@@ -286,7 +291,10 @@ export class VolumeDriver implements VolumePort {
     await Promise.all(this.#working);
   }
 
-  /** A stopped VM never waits for replicas, and no copy waits for a pool that it does not need. */
+  /**
+   * Returns the limiter for concurrent copies. There is one for each kind and set of pools, so that a stopped VM never
+   * waits for replicas, and no copy waits for a pool that it does not need.
+   */
   #slotsOf(kind: 'volumes' | 'snapshots', volumes: readonly { readonly pool: string }[]): Slots {
     const key = [kind, ...new Set(volumes.map(({ pool }) => pool).sort())].join();
     const slots = this.#slots.get(key) ?? new Slots(MAX_COPIES);
@@ -296,7 +304,7 @@ export class VolumeDriver implements VolumePort {
 
   async #inspect(): Promise<FoundVolumes> {
     const { pools, journal } = this.#options;
-    const found = await this.store.list((uid, error) => this.#isUnreadable(uid, error));
+    const found = await this.store.list((uid, error) => this.#logUnreadable(uid, error));
     const before = this.#failed;
     this.#failed = found.failed?.map(({ pool }) => pool) ?? [];
     for (const failed of found.failed ?? []) {
@@ -306,8 +314,8 @@ export class VolumeDriver implements VolumePort {
     for (const { name } of back) journal.log('info', 'volume.poolBack', { pool: name });
     const isDue = ({ name }: Pool) =>
       !this.#failed.includes(name) && (this.#unmeasured.get(name)?.dueMs ?? Infinity) <= performance.now();
-    const open = pools.filter((pool) => back.includes(pool) || isDue(pool));
-    for (const facts of await this.measure(open)) this.#measured.set(facts.name, facts);
+    const toMeasure = pools.filter((pool) => back.includes(pool) || isDue(pool));
+    for (const facts of await this.measure(toMeasure)) this.#measured.set(facts.name, facts);
     if (back.length > 0 || this.#sweepAtMs <= performance.now()) void this.#sweep();
     const short = await this.#full.among(found, this.store);
     const measured = [...this.#measured.values()];
@@ -327,7 +335,7 @@ export class VolumeDriver implements VolumePort {
       await this.#act(action);
     } catch (error) {
       outcome = failedOutcome(error);
-      // A volume that is half removed is no longer reported, so no action would finish that.
+      // A half-removed volume is no longer reported, so no later action would finish the removal. Schedule a sweep.
       if (['remove', 'discard', 'accept', 'switch'].includes(action.type)) this.#sweepAtMs = performance.now();
       if (!(error instanceof DriverFailure)) {
         const fields = { volume: volume.uid, action: action.type, error: String(error) };
@@ -353,7 +361,7 @@ export class VolumeDriver implements VolumePort {
       case 'grow':
         return await this.#grow(action);
       case 'remove':
-        // This only saves time later, and a full pool must not keep its volume for it.
+        // Keeping the image only saves time later, so a failure, as in a full pool, must not prevent the removal.
         if (action.isSuperseded !== true) await this.snapshots.keepViewed(action.volume).catch(() => undefined);
         return await this.store.remove(action.volume);
       case 'copy':
@@ -382,7 +390,7 @@ export class VolumeDriver implements VolumePort {
     await this.store.make(volume, async (driver, directory) => {
       const { bytes = 0, usedBytes = 0 } = (await part.driver.size(part.directory)) ?? {};
       if (bytes === 0) throw new DriverFailure('VolumeMissing', `the snapshot ${from.snapshot} is gone`, true);
-      needRoom(`volume ${volume.name}`, volume.pool, await bytesToFill(driver), usedBytes);
+      requirePoolSpace(`volume ${volume.name}`, volume.pool, await bytesToFill(driver), usedBytes);
       await driver.create(directory, Math.max(bytes, volume.sizeMib * MIB));
       await copyData(part, { driver, directory }, bytes);
       return volume.sizeMib;
@@ -395,7 +403,7 @@ export class VolumeDriver implements VolumePort {
     else if (vm !== undefined) await this.announce(vm, image, bytes);
   }
 
-  /** If it is not mounted, or this fails, its file system grows at the next start. */
+  /** Grows the file system of a mounted share. If it is not mounted, or this fails, it grows at the next start. */
   async #growShare(image: string): Promise<void> {
     const point = await mountPointOf(image);
     if (point !== undefined) await runShare(this.#vmHost(), 'grow', [image, point]);
@@ -457,7 +465,7 @@ export class VolumeDriver implements VolumePort {
   }
 
   /** Logs each unreadable volume only once, because the checks repeat. */
-  #isUnreadable(uid: string, error: unknown): void {
+  #logUnreadable(uid: string, error: unknown): void {
     if (this.#unreadable.has(uid)) return;
     this.#unreadable.add(uid);
     this.#options.journal.log('error', 'volume.unreadable', { volume: uid, error: String(error) });

@@ -1,6 +1,7 @@
 /**
- * Activates the new system in a separate service, which continues when n3xd is replaced. `change.sh` takes the host back
- * if the switch itself fails. This file judges what it leaves: the link to the running system, and the units.
+ * Activates the new system of a change (one switch of this host to another NixOS system). It runs in a separate
+ * service, which continues when n3xd is replaced. `change.sh` rolls the host back if the switch itself fails. This file
+ * checks the result: the link to the running system, and the units.
  */
 
 import { describeError } from '@n3x/core/base/errors';
@@ -8,7 +9,7 @@ import { firstFew } from '@n3x/core/base/first-few';
 import type { PartOutcome } from '@n3x/core/ports/system';
 import { childEnvironment, type Exec } from '../../base/exec.ts';
 import { pause } from '../../base/waiting.ts';
-import { findBootLoader, forgetOnce } from './boot-loader.ts';
+import { clearOneShot, findBootLoader } from './boot-loader.ts';
 import { type SystemPlaces, systemsOf } from './places.ts';
 import type { ChangeRecord } from './record.ts';
 import { runScript } from './script.ts';
@@ -29,8 +30,9 @@ export interface ActivationHost {
 }
 
 /**
- * Activates the system of an open change, or restarts the host into it. Resolves when that has ended or the change was
- * decided, with the result in the record. Any n3xd may continue what an earlier one has begun.
+ * Activates the system of an undecided change, or reboots the host into it. Resolves when that has ended or the change
+ * was decided (kept or rolled back), with the result in the record. Any n3xd may continue what an earlier one has
+ * begun.
  */
 export async function activate(host: ActivationHost, record: ChangeRecord, signal: AbortSignal): Promise<void> {
   if ((await record.activated()) !== undefined) return;
@@ -72,14 +74,15 @@ async function liveProblem(units: Units, record: ChangeRecord, running: string):
   const broken = newlyFailed(failedNow, failed);
   if (broken !== undefined) return broken;
   if (code !== '0' && code !== '4') return `the activation failed in part (exit code ${code}): ${LOG}`;
-  // The script of an older n3xd has no list `failed`, and does not look for failed jobs. Only a failing unit explains its 4.
+  // The script of an older n3xd writes no `failed` list, and does not look for failed jobs. So its exit code 4 means a
+  // failed job, unless a failing unit explains it.
   if (code === '4' && !(await record.has('failed')) && failedNow.length + (await units.restarting()).length === 0) {
     return `a job of the switch to the new system failed: ${LOG}`;
   }
   return leftStopped((await units.stopped(await record.active())).filter(({ isQueued }) => !isQueued));
 }
 
-/** Restarts the host into the new system, once. Resolves only when that is impossible. */
+/** Reboots the host into the new system for one boot. Resolves only when that is impossible, with the reason. */
 async function rebootProblem(host: ActivationHost, record: ChangeRecord, signal: AbortSignal): Promise<string> {
   const { places, exec } = host;
   const { from, to, default: stays } = record.recorded;
@@ -90,7 +93,7 @@ async function rebootProblem(host: ActivationHost, record: ChangeRecord, signal:
     const code = await record.text('switched');
     if (code !== '0') return `the new system could not be added to the boot menu: ${LOG}`;
     // An n3xd that was ended before the restart may have asked for the new system already.
-    await forgetOnce(host);
+    await clearOneShot(host);
     const loader = await findBootLoader(host, stays);
     if (typeof loader === 'string') return `the host cannot try the new system for one boot: ${loader}`;
     try {
@@ -118,7 +121,7 @@ export function changedByOthers(system: string): PartOutcome {
 
 /** Names the units that have failed and had not before. */
 export function newlyFailed(now: readonly string[], before: readonly string[]): string | undefined {
-  return named(
+  return unitsMessage(
     'failed on the new system',
     now.filter((unit) => !before.includes(unit)),
   );
@@ -126,12 +129,12 @@ export function newlyFailed(now: readonly string[], before: readonly string[]): 
 
 /** Names the units that ran before, and that the new system wants and does not run. */
 export function leftStopped(stopped: readonly { readonly unit: string }[]): string | undefined {
-  return named(
+  return unitsMessage(
     'no longer running on the new system',
     stopped.map(({ unit }) => unit),
   );
 }
 
-function named(what: string, units: readonly string[]): string | undefined {
+function unitsMessage(what: string, units: readonly string[]): string | undefined {
   return units.length === 0 ? undefined : `${what}: ${firstFew(units, 5)}`;
 }

@@ -1,4 +1,7 @@
-/** Begins a change: protects both systems, writes the record, and starts the guard that takes the host back. */
+/**
+ * Arms a change of this host's system: protects the old and new systems from garbage collection, writes the change's
+ * record, and starts the guard. The guard is a service that rolls the host back unless the change is confirmed in time.
+ */
 
 import { join } from 'node:path';
 import type { SystemChange } from '@n3x/core/ports/system';
@@ -26,7 +29,7 @@ function rootsOf({ gcroots }: SystemPlaces): string {
   return join(gcroots, 'n3x-rollout');
 }
 
-/** The link that keeps the previous system after a change, for as long as its rollout may take the host back. */
+/** The link that keeps the previous system after a change, for as long as its rollout may roll the host back. */
 export function wayBackOf({ gcroots }: SystemPlaces): string {
   return join(gcroots, 'n3x-way-back');
 }
@@ -60,7 +63,10 @@ export async function arm(host: ArmedHost, change: SystemChange): Promise<void> 
   }
 }
 
-/** Whether a system is a specialisation of another. The other one must stay in the profile, or its specialisations go. */
+/**
+ * Whether a system is a NixOS specialisation of `parent`. The parent must then stay in the profile, or its
+ * specialisations disappear.
+ */
 async function isSpecialisation(system: string, parent: string): Promise<boolean> {
   const directory = join(parent, 'specialisation');
   if (!(await exists(directory))) return false;
@@ -77,7 +83,7 @@ async function protect({ places, exec }: ArmedHost, systems: readonly string[]):
     await symlink(system, `${link}.new`);
     await rename(`${link}.new`, link);
   }
-  // Only after that can no garbage collection remove them.
+  // Check the systems only now that their links exist, so that no garbage collection can remove them after the check.
   const env = childEnvironment({ PATH: places.path });
   const { code } = await exec(['nix-store', '--check-validity', ...systems], { timeoutMs: CALL_TIMEOUT_MS, env });
   if (code === 0) return;
@@ -86,8 +92,11 @@ async function protect({ places, exec }: ArmedHost, systems: readonly string[]):
   throw new DriverFailure('NotBuilt', message, false);
 }
 
-/** Removes the record of a change that is over, and gives up its old systems, apart from the way back. */
-export async function forget(places: SystemPlaces, record: ChangeRecord): Promise<void> {
+/**
+ * Removes the record of a finished change, and its garbage collection roots. If the change was kept, the previous
+ * system stays protected for a rollback.
+ */
+export async function forgetChange(places: SystemPlaces, record: ChangeRecord): Promise<void> {
   // An earlier call may have moved the link.
   if ((await record.decision()) === 'keep') await unlessMissing(rename(join(rootsOf(places), '0'), wayBackOf(places)));
   await rm(rootsOf(places), { recursive: true, force: true });

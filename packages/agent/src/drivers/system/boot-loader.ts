@@ -1,6 +1,7 @@
 /**
- * Starts a system once, for a trial. The boot loader forgets it before it starts it, so whatever happens then, the next
- * boot starts the previous system. systemd-boot, GRUB and n3x's boot servers can do that.
+ * Makes the boot loader start a system for a single trial boot. The boot loader clears that choice before it starts the
+ * system, so whatever happens then, the next boot starts the previous system. systemd-boot, GRUB and n3x's boot servers
+ * can do that.
  */
 
 import { join } from 'node:path';
@@ -12,7 +13,10 @@ import { netboots, type SystemPlaces, switcherOf, textOf } from './places.ts';
 import { whatWentWrong } from './units.ts';
 
 const CALL_TIMEOUT_MS = 30_000;
-/** File systems that GRUB can write to, by their numbers in statfs(2): ext, FAT, XFS. On others it would never forget. */
+/**
+ * File systems that GRUB can write to, by their numbers in statfs(2): ext, FAT, XFS. On others it could not clear the
+ * one-time entry.
+ */
 const WRITABLE = [0xef53, 0x4d44, 0x58465342];
 /** The EFI variable that names systemd-boot's default entry (systemd's Boot Loader Interface). */
 const DEFAULT_VARIABLE = 'LoaderEntryDefault-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f';
@@ -35,13 +39,13 @@ type Entries = z.infer<typeof entriesSchema>;
 /** A boot loader that can start a system once. */
 export interface BootLoader {
   readonly name: 'systemd-boot' | 'GRUB' | 'netboot';
-  /** Whether a boot starts `system` when nothing else is said. */
+  /** Whether a boot starts `system` unless another entry is chosen. */
   startsByDefault(system: string): Promise<boolean>;
   /** Makes the next boot start `system`, and the one after it the default again. Rejects when that is not certain. */
   startOnce(system: string): Promise<void>;
 }
 
-/** The calls and places that both kinds need. */
+/** What the classes for systemd-boot and GRUB need. */
 interface Host {
   readonly places: SystemPlaces;
   readonly exec: Exec;
@@ -84,10 +88,10 @@ export async function loaderChange(running: string, to: string): Promise<string 
 }
 
 /**
- * Takes back that the next boot starts another system than the default. bootctl calls that system the default, so a search
- * for the boot loader after `startOnce` would find nothing.
+ * Cancels systemd-boot's one-time entry for the next boot. bootctl reports that entry as the default, so a search for
+ * the boot loader after `startOnce` would otherwise find nothing.
  */
-export async function forgetOnce(host: Host): Promise<void> {
+export async function clearOneShot(host: Host): Promise<void> {
   // It fails on a host without systemd-boot, which has nothing to forget.
   await call(host, ['bootctl', 'set-oneshot', '']);
 }
@@ -103,7 +107,7 @@ async function run(host: Host, argv: readonly [string, ...string[]]): Promise<st
 }
 
 /** Whether kernel options start this system. */
-function starts(options: string | undefined, system: string): boolean {
+function startsSystem(options: string | undefined, system: string): boolean {
   return options?.split(/\s+/).includes(`init=${system}/init`) === true;
 }
 
@@ -117,7 +121,7 @@ class SystemdBoot implements BootLoader {
 
   async startsByDefault(system: string): Promise<boolean> {
     const entries = await this.#entries();
-    return entries.some(({ isDefault, options }) => isDefault === true && starts(options, system));
+    return entries.some(({ isDefault, options }) => isDefault === true && startsSystem(options, system));
   }
 
   /**
@@ -135,7 +139,7 @@ class SystemdBoot implements BootLoader {
   }
 
   async startOnce(system: string): Promise<void> {
-    const entry = (await this.#entries()).find(({ options }) => starts(options, system));
+    const entry = (await this.#entries()).find(({ options }) => startsSystem(options, system));
     if (entry?.id === undefined) throw new Error('the boot menu has no entry for the new system');
     // Boot counting adds `+LEFT-DONE` to the file, but not to the entry's id.
     await run(this.#host, ['bootctl', 'set-oneshot', entry.id.replace(/\+\d+(?:-\d+)?(?=\.conf$)/, '')]);
@@ -149,7 +153,7 @@ class SystemdBoot implements BootLoader {
 }
 
 /** Whether a directory is on LVM, a RAID or an encrypted disk. GRUB can only read those. */
-async function isComposed(directory: string): Promise<boolean> {
+async function isOnVirtualDisk(directory: string): Promise<boolean> {
   const { dev } = await stat(directory);
   // The encoding of device numbers in Linux: 12 bits of the major number, 20 bits of the minor one.
   const major = Math.floor(dev / 256) % 4096;
@@ -180,7 +184,7 @@ class Grub implements BootLoader {
   async startsByDefault(system: string): Promise<boolean> {
     // NixOS writes the default first.
     const first = (await this.#menu()).find(({ options }) => options !== undefined);
-    return starts(first?.options, system);
+    return startsSystem(first?.options, system);
   }
 
   /** Why GRUB cannot start an entry once, without help. */
@@ -193,12 +197,12 @@ class Grub implements BootLoader {
     const { spawnError } = await call(this.#host, ['grub-reboot', '--version']);
     if (spawnError !== undefined) return 'n3xd does not find grub-reboot: add GRUB to services.n3x.extraPackages';
     const { type } = await statfs(this.#directory);
-    if (WRITABLE.includes(type) && !(await isComposed(this.#directory))) return undefined;
+    if (WRITABLE.includes(type) && !(await isOnVirtualDisk(this.#directory))) return undefined;
     return `GRUB cannot write to the disk of ${this.#directory}, so it would start the new system again after a failure`;
   }
 
   async startOnce(system: string): Promise<void> {
-    const entry = (await this.#menu()).findLast(({ options }) => starts(options, system));
+    const entry = (await this.#menu()).findLast(({ options }) => startsSystem(options, system));
     if (entry === undefined) throw new Error('the boot menu has no entry for the new system');
     await run(this.#host, ['grub-reboot', `--boot-directory=${this.#host.places.boot}`, entry.path]);
     const saved = await run(this.#host, ['grub-editenv', join(this.#directory, 'grubenv'), 'list']);

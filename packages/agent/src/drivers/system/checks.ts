@@ -6,7 +6,7 @@ import { pause } from '../../base/waiting.ts';
 import { changedByOthers, leftStopped, newlyFailed } from './activation.ts';
 import { type SystemPlaces, systemsOf } from './places.ts';
 import type { ChangeRecord } from './record.ts';
-import { tell } from './rollout-log.ts';
+import { logToJournal } from './rollout-log.ts';
 import { type Units, whatWentWrong } from './units.ts';
 
 /** Time limit in ms for one request or program. */
@@ -24,8 +24,8 @@ export interface CheckedHost {
 }
 
 /**
- * Repeats all checks until they pass, and resolves with the result. Undefined when the change was decided meanwhile: the
- * guard does that when its time is over.
+ * Repeats all checks until they pass, and resolves with the result. Undefined when the change was decided meanwhile:
+ * the guard service rolls it back when its time is up.
  */
 export async function checkHost(
   host: CheckedHost,
@@ -49,15 +49,15 @@ export async function checkHost(
       leftStopped(await host.units.stopped(await record.active()));
     passed = problem === undefined ? passed + 1 : 0;
     if (passed === ROUNDS) {
-      await tell(host, createdIndex, 'the checks passed');
+      await logToJournal(host, createdIndex, 'the checks passed');
       // From here on, only the cluster's answer is missing.
       await record.write('reason', 'the checks passed, but the cluster did not allow the new system in time');
       return { ok: true, message: '' };
     }
     if (problem !== undefined && problem !== logged) {
       logged = problem;
-      await tell(host, createdIndex, `not healthy yet: ${problem}`);
-      // The guard leaves the reason as it is.
+      await logToJournal(host, createdIndex, `not healthy yet: ${problem}`);
+      // If the guard rolls the change back, it keeps this reason.
       if ((await record.decision()) === 'open')
         await record.write('reason', `the checks did not pass in time: ${problem}`);
     }
@@ -67,10 +67,10 @@ export async function checkHost(
 }
 
 /**
- * Looks at a host that has its new system already. Resolves with what is wrong if that does not pass, and undefined when
- * all is well. `before`: units that had failed by then.
+ * Checks a host that already runs its new system. Resolves with the problem if it persists through all rounds, and
+ * otherwise with undefined. `before` lists the units that had failed already, which are ignored.
  */
-export async function lookAgain(
+export async function recheckHost(
   host: CheckedHost,
   before: readonly string[],
   checks: readonly RolloutCheck[],
@@ -111,7 +111,7 @@ async function firstProblem(
   return undefined;
 }
 
-/** Whether systemd still has to replace this n3xd, or would not start it again. */
+/** Returns a problem if systemd still has to replace this n3xd, or would not start it again. */
 async function daemonProblem(units: Units): Promise<string | undefined> {
   if (!(await units.runs('n3xd.service'))) return undefined;
   if ((await units.show('n3xd.service', 'LoadState')).trim() !== 'loaded') return 'the new system has no n3xd.service';

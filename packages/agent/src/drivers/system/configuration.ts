@@ -15,7 +15,7 @@ import { callNix, type NixOptions } from '../../nix/nix-calls.ts';
 import { classify } from '../../nix/nix-failure.ts';
 import { type SystemPlaces, switcherOf } from './places.ts';
 
-/** How Nix's libgit2 and git itself refuse a repository of another user. */
+/** Matches the errors with which Nix's libgit2 and git itself refuse a repository of another user. */
 const OF_ANOTHER_USER =
   /repository path '(.+?)' is not owned by current user|dubious ownership in repository at '(.+?)'/;
 
@@ -25,19 +25,19 @@ function outputOf(flake: string, name: string, part: string): string {
   return `${flake}#nixosConfigurations."${name}".config.system.build.${part}`;
 }
 
-/** What the questions need. */
+/** What the calls of Nix need. */
 export interface ConfigurationOptions {
   readonly places: SystemPlaces;
   /** Name of this host, which is also the name of its configuration. */
   readonly hostName: () => string;
-  /** Its class, whose configuration it takes if the flake has none with its name. */
+  /** The host's class. Its configuration is used if the flake has none with the host's name. */
   readonly className?: () => string | undefined;
   readonly nix: () => NixOptions;
   readonly exec?: Exec;
 }
 
-/** Where the output of Nix goes, and what ends it. */
-export interface Asking {
+/** Where the output of a Nix call is logged, and the signal that aborts the call. */
+export interface NixCallContext {
   readonly log?: Pick<BuildLog, 'write'>;
   readonly signal: AbortSignal;
 }
@@ -54,8 +54,11 @@ export class HostConfiguration {
       run(argv, { ...rest, env: { ...(env ?? childEnvironment()), PATH: options.places.path } });
   }
 
-  /** The reference with the revision that it means now. A directory, and what has no revision, stays as it is. */
-  async revision(flake: string, asking: Asking): Promise<string> {
+  /**
+   * Returns the flake reference pinned to its current revision. A local directory, or a flake without a revision, is
+   * returned unchanged.
+   */
+  async revision(flake: string, asking: NixCallContext): Promise<string> {
     if (isLocalFlake(flake)) return flake;
     const args = ['flake', 'metadata', '--json', ...FRESH, flake];
     const result = await this.#call(flake, [this.#options.nix().binary, ...args], asking);
@@ -66,19 +69,22 @@ export class HostConfiguration {
   }
 
   /** Store path of the system that the flake describes. Evaluates, and builds nothing. */
-  async systemPath(flake: string, asking: Asking): Promise<string> {
-    const attribute = outputOf(flake, await this.#own(flake, asking), 'toplevel.outPath');
+  async systemPath(flake: string, asking: NixCallContext): Promise<string> {
+    const attribute = outputOf(flake, await this.#configurationName(flake, asking), 'toplevel.outPath');
     const args = ['eval', '--raw', ...FRESH, attribute];
     return (await this.#call(flake, [this.#options.nix().binary, ...args], asking)).stdout.trim();
   }
 
-  /** Builds the system. The link `result` in `name` keeps it until the next build there. */
-  async build(flake: string, name: string, asking: Asking): Promise<string> {
+  /**
+   * Builds the system in the subdirectory `name`, and returns its store path. The `result` link there protects it from
+   * garbage collection until the next build.
+   */
+  async build(flake: string, name: string, asking: NixCallContext): Promise<string> {
     const directory = join(this.#options.places.directory, name);
     await mkdir(directory, { recursive: true, mode: 0o700 });
     await rm(join(directory, 'result'), { force: true });
     const argv = [
-      ...(['nixos-rebuild', 'build', '--flake', `${flake}#${await this.#own(flake, asking)}`] as const),
+      ...(['nixos-rebuild', 'build', '--flake', `${flake}#${await this.#configurationName(flake, asking)}`] as const),
       ...[...FRESH, '--print-build-logs'],
     ] satisfies [string, ...string[]];
     await this.#call(flake, argv, asking, directory);
@@ -91,7 +97,7 @@ export class HostConfiguration {
   }
 
   /** The first of these configurations that the flake has. */
-  async choose(flake: string, wanted: readonly string[], asking: Asking): Promise<string> {
+  async choose(flake: string, wanted: readonly string[], asking: NixCallContext): Promise<string> {
     const args = ['eval', '--json', ...FRESH, `${flake}#nixosConfigurations`, '--apply', 'builtins.attrNames'];
     const { stdout } = await this.#call(
       flake,
@@ -107,18 +113,21 @@ export class HostConfiguration {
     throw new DriverFailure('AttributeMissing', message, false);
   }
 
-  /** Runs `nix` with `args` on a part of any configuration's `system.build`, which `module` adds. Returns what it prints. */
+  /**
+   * Runs `nix` with `args` on the attribute `system.build.<part>` of the configuration `name`, and returns its output.
+   * If the attribute is missing, the error advises importing `module`.
+   */
   async ask(
     { flake, name, part, module }: Readonly<Record<'flake' | 'name' | 'part' | 'module', string>>,
     args: readonly string[],
-    asking: Asking,
+    asking: NixCallContext,
   ): Promise<string> {
     const argv = [this.#options.nix().binary, ...args, ...FRESH, outputOf(flake, name, part)] as const;
     const missing = `nixosConfigurations.${name} has no system.build.${part}: import ${module} there`;
     return (await this.#call(flake, argv, asking, undefined, missing)).stdout;
   }
 
-  async #own(flake: string, asking: Asking): Promise<string> {
+  async #configurationName(flake: string, asking: NixCallContext): Promise<string> {
     const name = this.#options.hostName();
     const className = this.#options.className?.();
     return className ? await this.choose(flake, configurationsOf(name, className), asking) : name;
@@ -127,7 +136,7 @@ export class HostConfiguration {
   async #call(
     flake: string,
     argv: readonly [string, ...string[]],
-    { log, signal }: Asking,
+    { log, signal }: NixCallContext,
     directory = this.#options.places.directory,
     missing?: string,
   ): Promise<RunResult> {
@@ -138,7 +147,7 @@ export class HostConfiguration {
       timeoutMs: nix.buildTimeoutMs,
       signal,
       onOutput: (chunk, stream) => {
-        // What `nix` prints there is its answer.
+        // The stdout of `nix` is its result, and does not belong in the log.
         if (stream === 'stderr' || argv[0] === 'nixos-rebuild') log?.write(chunk);
       },
     });
@@ -149,9 +158,10 @@ export class HostConfiguration {
     }
     const [, byNix, byGit] = OF_ANOTHER_USER.exec(result.stderr) ?? [];
     const repository = byNix ?? byGit;
-    if (repository !== undefined) throw ofAnotherUser(flake, repository.replace(/\/(?:\.git\/?)?$/, ''));
+    if (repository !== undefined) throw foreignRepositoryFailure(flake, repository.replace(/\/(?:\.git\/?)?$/, ''));
     const attribute = this.#options.hostName();
-    // nixos-rebuild repeats its long call of Nix after the error. The log has that line, and the message needs none.
+    // nixos-rebuild repeats its long Nix command line after the error. The log has that line, so leave it out of the
+    // message.
     const stderr = result.stderr.replace(/^Command '.*' returned non-zero exit status \d+\.$/m, '');
     const failure = classify({ ref: flake, attribute }, { ...result, stderr }, nix);
     if (failure.reason !== 'AttributeMissing') throw failure;
@@ -160,15 +170,18 @@ export class HostConfiguration {
   }
 }
 
-/** The refusal protects root from the settings of a repository, so n3x explains it and does not turn it off. */
-function ofAnotherUser(flake: string, repository: string): DriverFailure {
+/**
+ * Explains that Git refuses a repository of another user. n3x does not turn that check off, because it protects root
+ * from the repository's settings.
+ */
+function foreignRepositoryFailure(flake: string, repository: string): DriverFailure {
   const path = `path:${encodeURI(repository)}`;
   const url = URL.parse(flake);
   const inside = url?.searchParams.get('dir');
   const isTheFlake = url?.protocol === 'git+file:' && url.pathname.replace(/\/$/, '') === encodeURI(repository);
-  const way = isTheFlake
+  const advice = isTheFlake
     ? `use --flake ${path}${inside ? `?dir=${encodeURI(inside)}` : ''}`
     : `name it as ${path} in the flake`;
-  const message = `systems are built as root, and Git refuses ${repository} because it belongs to another user: ${way}, which copies untracked files into the Nix store too, or give the repository to root`;
+  const message = `systems are built as root, and Git refuses ${repository} because it belongs to another user: ${advice}, which copies untracked files into the Nix store too, or give the repository to root`;
   return new DriverFailure('FlakeNotFound', message, false);
 }

@@ -1,6 +1,6 @@
 /**
- * Finds out what a new system changes on its host, and whether it needs a reboot. The running system cannot take over
- * another kernel or initrd, nor parts that switch-to-configuration refuses to replace.
+ * Finds out what a new system changes on its host, and whether it needs a reboot. A live switch cannot replace the
+ * kernel or the initrd, nor parts that switch-to-configuration refuses to replace.
  */
 
 import { dirname, join } from 'node:path';
@@ -30,7 +30,7 @@ function versionAt(path: string | undefined): string {
   return found?.version ?? 'another build';
 }
 
-function between(what: string, before: string | undefined, after: string | undefined): string {
+function versionChangeText(what: string, before: string | undefined, after: string | undefined): string {
   const was = versionAt(before);
   const is = versionAt(after);
   return was === is ? what : `${what} ${was} → ${is}`;
@@ -58,7 +58,7 @@ export async function rebootReasons(
   ] as const) {
     const before = await target(booted, name);
     const after = await target(to, name);
-    if (before !== after) reasons.push(name === 'kernel' ? between(what, before, after) : what);
+    if (before !== after) reasons.push(name === 'kernel' ? versionChangeText(what, before, after) : what);
   }
   if ((await content(booted, 'kernel-params')) !== (await content(to, 'kernel-params'))) {
     reasons.push('kernel parameters');
@@ -69,7 +69,9 @@ export async function rebootReasons(
   return [...reasons, ...(await inhibitors(current, to))];
 }
 
-/** Parts that both systems have, in different forms, and that NixOS refuses to replace while they run. */
+/**
+ * Returns the switch inhibitors that differ between two systems: parts that NixOS refuses to replace while they run.
+ */
 async function inhibitors(current: string, to: string): Promise<string[]> {
   const [before, after] = await Promise.all(
     [current, to].map(async (system) => {
@@ -82,7 +84,7 @@ async function inhibitors(current: string, to: string): Promise<string[]> {
   return Object.keys(before).filter((name) => name in after && differ(name));
 }
 
-/** As many items as fit, and how many more there are. */
+/** Joins as many items as fit into `limit` characters, and says how many more there are. */
 function bounded(items: readonly string[], limit: number): string {
   const fitting: string[] = [];
   let length = 0;
@@ -113,7 +115,7 @@ export async function compareSystems(
   const systemd = await target(after, 'systemd');
   const packages = packageChanges(closures.before, closures.after);
   return {
-    systemd: old === systemd ? '' : between('systemd', old, systemd),
+    systemd: old === systemd ? '' : versionChangeText('systemd', old, systemd),
     units: await changedUnits(before, after),
     packages: packages.filter((text) => !/^(?:linux|systemd) .* → /.test(text)),
   };

@@ -1,4 +1,7 @@
-/** Runs the programs that a host wants before and after its turn in a rollout. */
+/**
+ * Runs the hooks: programs that a host's configuration wants run before and after the host's turn in a rollout. The
+ * file `turn.json` records a turn that has begun.
+ */
 
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
@@ -38,17 +41,17 @@ export class Hooks {
     return { ...(hasHooks && { hasHooks }), ...(turn && { turn }) };
   }
 
-  /** Runs a hook to its end. Any failure is its outcome. */
+  /** Runs a hook to its end. A failure is recorded as the hook's outcome, and does not reject. */
   async run(hook: Hook, given: HookedTurn, signal: AbortSignal): Promise<void> {
     const turn = turnSchema.parse(given);
-    const why = await this.#whyFailed(hook, turn, signal).catch(describeError);
+    const why = await this.#runHook(hook, turn, signal).catch(describeError);
     signal.throwIfAborted();
     const message = why === undefined ? '' : `the hook that runs ${hook} its update failed: ${why}`;
     const outcome: PartOutcome = { ok: why === undefined, message };
     this.#turn = hook === 'before' ? { ...turn, before: outcome } : { ...this.#turn, ...turn, after: outcome };
   }
 
-  /** Removes the note of the turn. */
+  /** Forgets the turn, and removes its file. */
   async forget(): Promise<void> {
     await rm(this.#note, { force: true });
     this.#turn = undefined;
@@ -58,14 +61,15 @@ export class Hooks {
     return join(this.#host.places.current, 'etc/n3x/hooks', hook);
   }
 
-  async #whyFailed(hook: Hook, turn: HookedTurn, signal: AbortSignal): Promise<string | undefined> {
+  /** Runs a hook as a systemd service. Returns why it failed, or undefined if it succeeded or does not exist. */
+  async #runHook(hook: Hook, turn: HookedTurn, signal: AbortSignal): Promise<string | undefined> {
     const { places, exec } = this.#host;
     const options = { env: childEnvironment({ PATH: places.path }), signal, timeoutMs: STOP_MS };
     if (hook === 'before') {
       await mkdir(places.directory, { recursive: true, mode: 0o700 });
       await writeFileAtomically(this.#note, JSON.stringify(turn), 0o600);
     }
-    // An earlier n3xd may have left one running.
+    // An earlier n3xd may have left a hook running.
     await exec(['systemctl', 'stop', UNIT], options);
     if (!(await exists(this.#program(hook)))) return undefined;
     const limitMs = turn.timeoutSeconds * 1000;

@@ -34,13 +34,13 @@ export interface Compared extends Differences {
 export interface SystemFacts {
   readonly running: string;
   readonly next: string;
-  /** What only a reboot can replace, of the system that the next boot starts. */
+  /** The parts of the next boot's system that only a reboot can replace. */
   readonly reboot: readonly string[];
   /** The flake with its revision. Absent when it could not be read, or was not asked for. */
   readonly flake?: string;
   /** The system that the flake describes. */
   readonly wanted?: string;
-  /** Why that is unknown. */
+  /** Why `wanted` is unknown. Empty if nothing failed. */
   readonly problem: string;
 }
 
@@ -49,7 +49,10 @@ async function describe(path: string): Promise<System> {
   return { path, version, kernel: (await kernelOf(path)) ?? null };
 }
 
-/** The questions. All methods reject with a `DriverFailure` when the host cannot answer. */
+/**
+ * Inspects and compares the systems of this host. All methods reject with a `DriverFailure` when the host cannot
+ * answer.
+ */
 export class SystemInspection {
   readonly #places: SystemPlaces;
   readonly #configuration: HostConfiguration;
@@ -105,7 +108,7 @@ export class SystemInspection {
       const to = await this.#configuration.build(locked, folder, { signal });
       return { ...(await this.#compared(running, to, this.#places)), flake: locked };
     } finally {
-      // The store may give the system up again. A rollout builds it anyway.
+      // Let garbage collection remove the system again. A rollout builds it anyway.
       await rm(join(this.#places.directory, folder), { recursive: true, force: true });
     }
   }

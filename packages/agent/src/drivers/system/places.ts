@@ -5,7 +5,7 @@ import { readFile, realpath } from '../../base/disk.ts';
 import { commandPath } from '../../base/exec.ts';
 import { exists } from '../../base/files.ts';
 
-/** Directories, links and programs of a host. Tests have their own. */
+/** The paths of a host's directories, links and programs. Tests use other paths. */
 export interface SystemPlaces {
   /** Directory for builds and for the record. */
   readonly directory: string;

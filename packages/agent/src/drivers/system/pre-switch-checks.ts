@@ -1,6 +1,7 @@
 /**
- * A system's `system.preSwitchChecks`. A live switch runs them itself. A reboot does not, and `switch-to-configuration check`
- * would also refuse for the switch inhibitors that the reboot is meant to get past. So n3x calls their script with the action `boot`.
+ * Runs a system's `system.preSwitchChecks` before a reboot into it. A live switch runs them itself, but a reboot does
+ * not. `switch-to-configuration check` would also fail on the switch inhibitors that the reboot is meant to get past.
+ * So n3x calls the script of the checks directly, with the action `boot`.
  */
 import { randomUUID } from 'node:crypto';
 import type { Exec } from '../../base/exec.ts';
@@ -39,10 +40,10 @@ export async function mustPassPreSwitchChecks(
   });
   signal.throwIfAborted();
   if (result.code === 0) return;
-  const said = `${result.stdout}\n${result.stderr}`.split('\n').filter((line) => line.trim() !== '');
+  const outputLines = `${result.stdout}\n${result.stderr}`.split('\n').filter((line) => line.trim() !== '');
   const why = result.timedOut
     ? `not finished after ${LIMIT_SECONDS} s`
-    : (result.spawnError ?? said.slice(-LINES).join(' | '));
+    : (result.spawnError ?? outputLines.slice(-LINES).join(' | '));
   const message = `the pre-switch checks of the new system failed (system.preSwitchChecks)${why === '' ? '' : `: ${why}`}`;
   throw new DriverFailure('Unsupported', message, false);
 }

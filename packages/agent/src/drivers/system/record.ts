@@ -1,6 +1,7 @@
 /**
- * The record of a change on the host's disk. The decision is one atomic rename in it, so n3xd and the guard can never
- * decide differently. `change.sh` describes its files.
+ * The on-disk record of a change, which is one switch of this host to another NixOS system. The decision to keep it or
+ * roll it back is one atomic rename in the record, so n3xd and the guard (the service that rolls back at the deadline)
+ * can never decide differently. `change.sh` describes the record's files.
  */
 
 import { join } from 'node:path';
@@ -39,7 +40,7 @@ const recordSchema = z.object({
 
 /** What is known about a change since it was armed. */
 export type Recorded = z.infer<typeof recordSchema>;
-/** What was decided. */
+/** Whether a change is undecided (`open`), kept, or rolled back. */
 export type Decision = 'open' | 'keep' | 'back';
 
 /** Units before the change. */
@@ -124,7 +125,7 @@ export class ChangeRecord {
     return (await this.has('keep')) ? 'keep' : 'back';
   }
 
-  /** Decides, unless that has happened. `reason`: why the host goes back. */
+  /** Records the decision, unless one has been made. `reason` says why the host is rolled back. */
   async decide(decision: 'keep' | 'back', reason?: string, interrupted?: Interruption): Promise<void> {
     if (reason !== undefined && (await this.has('open'))) {
       await this.write('reason', reason);
@@ -155,7 +156,7 @@ export class ChangeRecord {
     return text === undefined ? undefined : outcomeSchema.parse(JSON.parse(text));
   }
 
-  /** What has ended the change, if that was not the new system. */
+  /** What interrupted the change, if its failure was not the new system's fault. */
   async interrupted(): Promise<Interruption | undefined> {
     return interruptionSchema.safeParse(await this.text('interrupted')).data;
   }

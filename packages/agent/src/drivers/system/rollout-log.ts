@@ -39,8 +39,8 @@ export async function beginLog(places: SystemPlaces, createdIndex: number): Prom
   return await BuildLog.begin(join(directory, `${createdIndex}.log`));
 }
 
-/** Adds a line of n3xd to the journal of a rollout. A journal that does not take it stops nothing. */
-export async function tell(
+/** Adds a line from n3xd to the journal of a rollout. A failure to write it is ignored. */
+export async function logToJournal(
   { places, exec }: { readonly places: SystemPlaces; readonly exec: Exec },
   createdIndex: number,
   line: string,
@@ -61,7 +61,7 @@ export interface LoggedRollout {
 const entrySchema = z.object({
   __CURSOR: z.string(),
   __REALTIME_TIMESTAMP: z.string(),
-  // Bytes, if they are no UTF-8.
+  // An array of bytes, if the message is not valid UTF-8.
   MESSAGE: z.union([z.string(), z.array(z.int())]).nullish(),
 });
 
@@ -99,7 +99,7 @@ export async function* readLog(
     timeoutMs: CALL_TIMEOUT_MS,
     keepBytes: JOURNAL_BYTES,
   });
-  // A long answer has lost its beginning.
+  // Output beyond the size limit is cut at the start, so drop a partial first line.
   const whole = result.stdout.slice(result.stdout.startsWith('{') ? 0 : result.stdout.indexOf('\n') + 1);
   const entries = whole.split('\n').flatMap(readEntry);
   const builds = join(directoryOf(host.places), `${createdIndex}.log`);
@@ -109,7 +109,7 @@ export async function* readLog(
   for (const { text } of lines === 0 ? [] : entries.slice(-lines)) yield Buffer.from(text);
   if (!follow || signal.aborted) return;
   const last = entries.at(-1)?.cursor;
-  // journalctl takes only one of them.
+  // journalctl accepts either `--since` or `--after-cursor`, but not both.
   const from = last === undefined ? since : `--after-cursor=${last}`;
   yield* followJournal(host.exec, [...argv, from, '--lines=all', '--follow'], options);
 }

@@ -1,4 +1,4 @@
-/** Runs `change.sh` of a record. */
+/** Runs `change.sh`, the script in a change's record that switches the host's system and rolls it back. */
 import { childEnvironment, type Exec } from '../../base/exec.ts';
 import type { SystemPlaces } from './places.ts';
 import type { ChangeRecord } from './record.ts';
@@ -6,7 +6,7 @@ import { whatWentWrong } from './units.ts';
 
 const TIMEOUT_MS = 60_000;
 
-/** Runs a part of the script that ends soon. Rejects when it fails. */
+/** Runs one of the script's short subcommands. Rejects when it fails. */
 export async function runScript(
   { places, exec }: { readonly places: SystemPlaces; readonly exec: Exec },
   record: ChangeRecord,

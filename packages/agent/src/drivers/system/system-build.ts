@@ -35,7 +35,10 @@ export class SystemBuild {
       run(argv, { ...rest, env: { ...(env ?? childEnvironment()), PATH: options.places.path } });
   }
 
-  /** Builds the system of a rollout. Rejects with a `DriverFailure` when it is worth another attempt. */
+  /**
+   * Builds the system of a rollout. Rejects with a `DriverFailure` when another attempt may help. A permanent failure
+   * resolves with `to: null` and its message.
+   */
   async build(
     { createdIndex, spec }: Extract<SystemAction, { type: 'build' }>,
     signal: AbortSignal,
@@ -52,8 +55,8 @@ export class SystemBuild {
         const reasons = await rebootReasons(places, to);
         const way = isRestart || reasons.length > 0 ? 'reboot' : 'live';
         if (way === 'reboot' && running !== to) {
-          await this.#mustBeAbleToTry(to, isRestart ? [] : reasons);
-          // Now, so that no VM leaves the host for nothing. `change.sh` asks again at the host's turn.
+          await this.#requireTrialBoot(to, isRestart ? [] : reasons);
+          // Check now, so that no VM leaves the host for nothing. `change.sh` checks again at the host's turn.
           await mustPassPreSwitchChecks({ places, exec: this.#exec }, to, { log, signal });
         }
         return { createdIndex, from: running, to, way, message: await this.#describe(running, to, reasons) };
@@ -82,7 +85,7 @@ export class SystemBuild {
   }
 
   /** Refuses a reboot if the host could not return from the new system without help. */
-  async #mustBeAbleToTry(to: string, reasons: readonly string[]): Promise<void> {
+  async #requireTrialBoot(to: string, reasons: readonly string[]): Promise<void> {
     const { places } = this.#options;
     const why = reasons.length === 0 ? '' : ` It needs a reboot: ${reasons.join(', ')}.`;
     const refuse = (text: string): DriverFailure => new DriverFailure('Unsupported', `${text}.${why}`, false);
@@ -101,6 +104,7 @@ export class SystemBuild {
     }
   }
 
+  /** Whether the new system has the boot unit that finds the change's record, and so can roll the host back. */
   async #guardsItself(to: string): Promise<boolean> {
     const text = await readIfThere(join(to, 'etc/systemd/system', BOOT_UNIT));
     return text?.includes(recordDirectory(this.#options.places)) ?? false;

@@ -1,6 +1,9 @@
 /**
- * Changes the NixOS system of this host. Each action continues where an earlier one, also of an earlier n3xd, has ended:
- * the record on the disk and the host itself say how far the change is.
+ * Changes the NixOS system of this host. A change is armed, activated, checked, and then kept or rolled back. The
+ * guard, a service that runs `change.sh`, carries out that decision, and rolls back by itself at a deadline.
+ *
+ * Each action continues where an earlier one has ended, even one of an earlier n3xd: the record on the disk and the
+ * host itself show how far the change is.
  */
 
 import { describeError } from '@n3x/core/base/errors';
@@ -25,8 +28,8 @@ import { pause } from '../../base/waiting.ts';
 import { Watcher } from '../../base/watcher.ts';
 import { endStrayBuilds, type NixOptions } from '../../nix/nix-calls.ts';
 import { activate } from './activation.ts';
-import { arm, forget, wayBackOf } from './arming.ts';
-import { checkHost, lookAgain } from './checks.ts';
+import { arm, forgetChange, wayBackOf } from './arming.ts';
+import { checkHost, recheckHost } from './checks.ts';
 import { Hooks } from './hooks.ts';
 import { SystemInspection } from './inspection.ts';
 import { canChangeSystem, type SystemPlaces, systemsOf } from './places.ts';
@@ -39,7 +42,7 @@ import { GUARD_UNIT, Units } from './units.ts';
 /** Time in ms between two polls of the host. */
 const OBSERVE_MS = 5_000;
 const POLL_MS = 250;
-/** Time in ms for the guard to carry out a decision, until the loop hears why it takes longer. */
+/** Time in ms that the guard gets to carry out a decision, before the action fails with the reason for the delay. */
 const CARRY_OUT_MS = 300_000;
 /** Failed attempts to fetch a configuration before the build counts as failed. */
 const BUILD_ATTEMPTS = 5;
@@ -77,14 +80,15 @@ export class SystemDriver implements SystemPort {
   });
   #locked: LockedFlake | undefined;
   #built: BuiltSystem | undefined;
-  /** Result of the checks. They are this daemon's own work, so the next one repeats them. */
+  /** Result of the checks. It is only kept in memory, so the next daemon repeats them. */
   #checked: { readonly token: number; readonly outcome: PartOutcome } | undefined;
-  /** Units that had failed when a rollout was kept. Later failures are of its making. */
+  /** Units that had already failed when a rollout was kept. Later failures count as caused by the rollout. */
   #watched: { readonly createdIndex: number; readonly failed: readonly string[] } | undefined;
+  /** The problem that the checks have found after a rollout was kept. */
   #ill: ObservedSystem['ill'];
   /** The failed attempts in a row to build for a rollout. */
   #failed: { readonly createdIndex: number; readonly times: number } | undefined;
-  /** False once the host was seen with neither a record nor a guard. */
+  /** Whether a change may be under way. False once the host was seen with neither a record nor a guard. */
   #mayChange = true;
   /** Builds under way, by token. */
   readonly #builds = new Map<number, AbortController>();
@@ -102,7 +106,7 @@ export class SystemDriver implements SystemPort {
     this.inspection = new SystemInspection(options);
   }
 
-  /** The driver of this host, whatever host it is. */
+  /** Creates the driver. This also works on a host whose system n3x cannot change. */
   static async create(options: SystemDriverOptions, canChange = canChangeSystem): Promise<SystemDriver> {
     return new SystemDriver(options, await canChange(options.places));
   }
@@ -145,7 +149,7 @@ export class SystemDriver implements SystemPort {
     return this.#watcher.observe();
   }
 
-  /** Ends builds and checks. A change on its way goes on. */
+  /** Ends builds and checks. A change that is under way continues without n3xd. */
   async close(): Promise<void> {
     this.#end.abort();
     await Promise.all([...this.#working, this.#watcher.stop()]);
@@ -162,13 +166,13 @@ export class SystemDriver implements SystemPort {
       const isFinal = error instanceof DriverFailure && !error.retriable;
       outcome = { ok: false, message, ...(isFinal ? { final: true } : {}) };
     }
-    // Whoever learns of the end must find its effect.
+    // Report the effect first, so that whoever learns of the completion finds current facts.
     await this.observe();
     if (!this.#end.signal.aborted) this.#options.onDone(token, outcome);
   }
 
-  async #act(turn: number, action: SystemAction): Promise<void> {
-    if (action.type === 'build' || action.type === 'lock') return await this.#prepare(turn, action);
+  async #act(actionToken: number, action: SystemAction): Promise<void> {
+    if (action.type === 'build' || action.type === 'lock') return await this.#prepare(actionToken, action);
     if (action.type === 'watch') return await this.#watch(action);
     if (action.type === 'arm') return await arm(this.#host, action.change);
     if (action.type === 'hook') return await this.#hooks.run(action.hook, action.turn, this.#end.signal);
@@ -196,17 +200,17 @@ export class SystemDriver implements SystemPort {
         return await this.#carryOut(record);
       case 'forget':
         this.#checked = undefined;
-        // It loses its root.
+        // The built system is about to lose its garbage collection root.
         this.#built = undefined;
-        return await forget(this.#options.places, record);
+        return await forgetChange(this.#options.places, record);
     }
   }
 
-  async #prepare(turn: number, action: Extract<SystemAction, { type: 'build' | 'lock' }>): Promise<void> {
+  async #prepare(actionToken: number, action: Extract<SystemAction, { type: 'build' | 'lock' }>): Promise<void> {
     const { createdIndex } = action;
     const cancelled = new AbortController();
     const signal = AbortSignal.any([this.#end.signal, cancelled.signal]);
-    this.#builds.set(turn, cancelled);
+    this.#builds.set(actionToken, cancelled);
     try {
       if (action.type === 'build') this.#built = await this.#build.build(action, signal);
       else {
@@ -221,21 +225,21 @@ export class SystemDriver implements SystemPort {
       if ((!isFinal && times < BUILD_ATTEMPTS) || signal.aborted) throw error;
       const message = describeError(error).slice(0, MESSAGE_LIMIT);
       this.#built = { createdIndex, to: null, way: 'live', message, ...(!isFinal && { retriable: true }) };
-      // The rollout of a follow tries again, after a growing delay.
+      // A rollout that follows a Git branch tries again, after a growing delay.
       if (!isFinal) throw error;
     } finally {
-      this.#builds.delete(turn);
+      this.#builds.delete(actionToken);
     }
   }
 
-  /** Looks whether the host is still well, and leaves some time before the next poll. */
+  /** Checks whether the host is still healthy. If so, it pauses, to delay the next check. */
   async #watch({ createdIndex, checks }: Extract<SystemAction, { type: 'watch' }>): Promise<void> {
     const { units } = this.#host;
     const { signal } = this.#end;
     if (this.#watched?.createdIndex !== createdIndex) {
       this.#watched = { createdIndex, failed: (await units.before()).failed };
     }
-    const message = await lookAgain(this.#host, this.#watched.failed, checks, signal);
+    const message = await recheckHost(this.#host, this.#watched.failed, checks, signal);
     if (message === undefined) await pause(OBSERVE_MS, signal);
     else this.#ill = { createdIndex, message: message.slice(0, MESSAGE_LIMIT) };
   }
@@ -269,7 +273,10 @@ export class SystemDriver implements SystemPort {
     };
   }
 
-  /** Rejects while a guard runs whose record is out of sight: that change is not over. */
+  /**
+   * Reads the record of the change, if any. Rejects if a guard runs but no record is visible: a mount hides it, and the
+   * change is not over.
+   */
   async #record(): Promise<ChangeRecord | undefined> {
     const record = await ChangeRecord.read(this.#options.places);
     if (record === undefined && this.#mayChange && (await this.#host.units.runs(GUARD_UNIT))) {
@@ -300,7 +307,7 @@ export class SystemDriver implements SystemPort {
     };
   }
 
-  /** A restart into the new system is its activation. */
+  /** Returns a successful activation if the host has rebooted into the new system since the change began. */
   async #bootedInto({ recorded }: ChangeRecord): Promise<PartOutcome | undefined> {
     const { way, to, since } = recorded;
     if (way !== 'reboot' || since === (await bootId())) return undefined;
@@ -308,10 +315,11 @@ export class SystemDriver implements SystemPort {
   }
 }
 
-/** Why the host went back, and what else happened on its way. */
+/** Returns why the host was rolled back, and what else happened during the rollback. */
 async function whyBack(record: ChangeRecord): Promise<string> {
   const reason = (await record.text('reason')) ?? 'the change was not complete in time';
-  // The text of `over` may say what somebody else did, which may be the reason too.
+  // The file `over` may describe somebody else's change of the system. If that caused the rollback, it replaces the
+  // reason.
   const others = (await record.text('over')) ?? '';
   return (others !== '' && (await record.interrupted()) === 'changed' ? [others] : [reason, others])
     .filter((text) => text !== '')

@@ -13,10 +13,13 @@ const UNIT = new RegExp(`\\.(?:${TYPES})$`);
 const DROP_INS = new RegExp(`^((?:.*\\.)?(?:${TYPES}))\\.d$`);
 const DEPENDENCIES = /\.(?:wants|requires|upholds)$/;
 
-/** Everything that defines a thing, by the name that people see. */
+/** The text that defines each unit, mount or setting, by its display name. */
 type Definitions = Map<string, string>;
 
-/** Names what is new, goes or changes. File systems and systemd's own settings come first, the units of users last. */
+/**
+ * Lists the units that are new, removed or changed. File systems and systemd's own settings come first, user units
+ * last.
+ */
 export async function changedUnits(before: string, after: string): Promise<string[]> {
   const readers = [
     (system: string) => fileSystems(system),
@@ -80,7 +83,7 @@ async function dropIns(directory: string): Promise<string> {
   return (await Promise.all(files.map((name) => textOf(join(directory, name))))).join('');
 }
 
-/** Links of a system may lead nowhere. */
+/** Reads a file. A missing file counts as empty, because a system may have dangling links. */
 async function textOf(path: string): Promise<string> {
   return (await readIfThere(path)) ?? '';
 }

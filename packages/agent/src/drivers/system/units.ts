@@ -11,15 +11,20 @@ const CALL_TIMEOUT_MS = 30_000;
 const LASTING = ['--type=service,socket,timer,path,mount,automount,swap,target', '--state=active'];
 /** Properties that name the units that want a unit. */
 const WANTED_BY = ['WantedBy', 'RequiredBy', 'UpheldBy', 'BoundBy'];
-/** Properties that name units in whose presence a unit may rest: they start it on demand, or they replace it. */
+/**
+ * Properties that name units which, while active, let a unit be inactive: they start it on demand, or they replace it.
+ */
 const RELIEVED_BY = ['TriggeredBy', 'Conflicts', 'ConflictedBy'];
 /** Bytes kept of an answer of systemd. */
 const ANSWER_BYTES = 8 * 1_048_576;
-/** n3xd alone starts and stops microVMs. The others end with a session, or are transient. */
+/**
+ * Units that need not be active again after a change. n3xd alone starts and stops microVMs. The others end with a
+ * session, or are transient.
+ */
 const NOT_RESTORED = /^(?:microvm|n3x-|user@|user-runtime-dir@|run-)/;
 /**
- * The services of this driver, and the service that marks a boot as good: with boot counting it fails whenever it runs
- * twice in a boot.
+ * Units whose failure says nothing about a system: the services of this driver, and the service that marks a boot as
+ * good. With boot counting, that service fails whenever it runs twice in a boot.
  */
 const NOT_JUDGED = /^(?:n3x-rollout-|systemd-bless-boot\.service$)/;
 
@@ -44,13 +49,15 @@ export class Units {
 
   /** Units that have failed, and that systemd has given up. */
   async failed(): Promise<string[]> {
-    return await this.#judged('failed');
+    return await this.#relevantUnits('failed');
   }
 
-  /** Services that systemd is about to start again after a failure. Some are also started again after a good end. */
+  /**
+   * Services that systemd is about to restart after a failure. Those that restart after a successful exit are left out.
+   */
   async restarting(): Promise<string[]> {
     const units: string[] = [];
-    for (const unit of await this.#judged('auto-restart')) {
+    for (const unit of await this.#relevantUnits('auto-restart')) {
       if ((await this.show(unit, 'ExecMainStatus')).trim() !== '0') units.push(unit);
     }
     return units;
@@ -66,7 +73,7 @@ export class Units {
     if (others.length === 0) return [];
     const names = ['Id', 'LoadState', 'ActiveState', 'Job', 'Result', 'ConditionResult', 'ConditionTimestampMonotonic'];
     const properties = `--property=${[...names, 'Type', 'RemainAfterExit', ...WANTED_BY, ...RELIEVED_BY].join(',')}`;
-    const { stdout } = await this.#must(['systemctl', 'show', properties, '--', ...others]);
+    const { stdout } = await this.#runOrThrow(['systemctl', 'show', properties, '--', ...others]);
     return stdout.split('\n\n').flatMap((block) => {
       const of = (name: string): string => new RegExp(`^${name}=(.*)$`, 'm').exec(block)?.[1] ?? '';
       const anyActive = (lists: readonly string[]): boolean =>
@@ -96,11 +103,11 @@ export class Units {
 
   /** A property of a unit. Rejects when systemd does not answer. */
   async show(unit: string, property: string): Promise<string> {
-    return (await this.#must(['systemctl', 'show', `--property=${property}`, '--value', unit])).stdout;
+    return (await this.#runOrThrow(['systemctl', 'show', `--property=${property}`, '--value', unit])).stdout;
   }
 
-  /** The units in a state that say something about the system. A transient unit is no part of it. */
-  async #judged(state: string): Promise<string[]> {
+  /** Lists the units in `state` that count for the health of the system. Transient units and those of guests do not. */
+  async #relevantUnits(state: string): Promise<string[]> {
     const units: string[] = [];
     for (const unit of await this.#list([`--state=${state}`])) {
       if (NOT_JUDGED.test(unit) || OF_GUEST.test(unit)) continue;
@@ -111,14 +118,14 @@ export class Units {
 
   async #list(args: readonly string[]): Promise<string[]> {
     const all = ['systemctl', 'list-units', '--plain', '--no-legend', '--full', ...args] as const;
-    const { stdout } = await this.#must(all);
+    const { stdout } = await this.#runOrThrow(all);
     return stdout
       .split('\n')
       .map((line) => line.trim().split(/\s+/, 1)[0] ?? '')
       .filter((unit) => unit !== '');
   }
 
-  async #must(argv: readonly [string, ...string[]]): Promise<RunResult> {
+  async #runOrThrow(argv: readonly [string, ...string[]]): Promise<RunResult> {
     const result = await this.#exec(argv, {
       timeoutMs: CALL_TIMEOUT_MS,
       env: this.#environment,

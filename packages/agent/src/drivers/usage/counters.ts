@@ -17,7 +17,7 @@ export interface VmProcess {
   readonly runner: string | undefined;
 }
 
-/** Where the counters of one process are. That is decided once, so that no counter jumps between sources. */
+/** The files with the counters of one process. They are chosen once, so that no counter jumps between sources. */
 export interface Sources extends VmProcess {
   readonly cpu: string;
   readonly memory: string;
@@ -50,7 +50,7 @@ export function hostFiles(root: string): string[] {
 }
 
 /** The number after a key; null without that key. */
-function after(text: string, key: string): number | null {
+function numberAfter(text: string, key: string): number | null {
   const at = text.indexOf(key);
   return at < 0 ? null : Number.parseInt(text.slice(at + key.length), 10);
 }
@@ -74,13 +74,13 @@ export function hostSample(root: string, lines: Lines): HostSample {
   // The later columns are the time of guests, which the first ones include.
   const ticks = all.split(/ +/).slice(1, 9).map(Number);
   const idle = (ticks[3] ?? 0) + (ticks[4] ?? 0);
-  const totalKib = after(memory, 'MemTotal:') ?? 0;
+  const totalKib = numberAfter(memory, 'MemTotal:') ?? 0;
   return {
     cpus: cores.length,
     busySeconds: (ticks.reduce((sum, one) => sum + one, 0) - idle) / TICKS_PER_SECOND,
     idleSeconds: idle / TICKS_PER_SECOND,
     load: Number.parseFloat(load),
-    memoryBytes: (totalKib - (after(memory, 'MemAvailable:') ?? 0)) * KIB,
+    memoryBytes: (totalKib - (numberAfter(memory, 'MemAvailable:') ?? 0)) * KIB,
     memoryTotalBytes: totalKib * KIB,
   };
 }
@@ -89,7 +89,7 @@ function cpuSecondsOf(text: string): number | null {
   // The command in parentheses may contain anything, so count fields from the last parenthesis.
   const end = text.lastIndexOf(')');
   if (end < 0) {
-    const micros = after(text, 'usage_usec');
+    const micros = numberAfter(text, 'usage_usec');
     return micros === null ? null : micros / 1e6;
   }
   const times = /^\) \S(?: \S+){10} (\d+) (\d+)/.exec(text.slice(end));
@@ -97,9 +97,9 @@ function cpuSecondsOf(text: string): number | null {
 }
 
 function memoryBytesOf(text: string): number {
-  const residentKib = after(text, 'VmRSS:');
-  if (residentKib !== null) return (residentKib + (after(text, 'HugetlbPages:') ?? 0)) * KIB;
-  return (after(text, 'anon') ?? 0) + (after(text, 'shmem') ?? 0);
+  const residentKib = numberAfter(text, 'VmRSS:');
+  if (residentKib !== null) return (residentKib + (numberAfter(text, 'HugetlbPages:') ?? 0)) * KIB;
+  return (numberAfter(text, 'anon') ?? 0) + (numberAfter(text, 'shmem') ?? 0);
 }
 
 /** The counters of a VM. Undefined when its process has ended. */
@@ -110,8 +110,8 @@ export function vmSample(sources: Sources, lines: Lines, traffic: Traffic): VmSa
   const disk = lines.get(sources.disk) ?? '';
   const total: VmCounters = {
     cpuSeconds: cpuSecondsOf(cpu),
-    diskReadBytes: after(disk, 'read_bytes:'),
-    diskWrittenBytes: after(disk, 'write_bytes:'),
+    diskReadBytes: numberAfter(disk, 'read_bytes:'),
+    diskWrittenBytes: numberAfter(disk, 'write_bytes:'),
     networkReceivedBytes: null,
     networkSentBytes: null,
   };

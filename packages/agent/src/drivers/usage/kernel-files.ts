@@ -8,8 +8,9 @@ import { N3xError } from '@n3x/core/base/errors';
 import { execPiped } from '../../base/exec.ts';
 
 /**
- * It reads a pattern and a list, a line each. After each list it prints the exit code of grep. dd joins the many small writes
- * of grep, because each would wake n3xd. The script ends with its input, so it never outlives n3xd.
+ * The script reads a pattern and a list of paths, one line each. After each list it prints the exit code of grep. dd
+ * joins the many small writes of grep, because each would wake n3xd. The script exits when its input ends, so it never
+ * outlives n3xd.
  */
 const SCRIPT = `set -f; while read -r wanted && read -r files; do
 { LC_ALL=C grep -asHE -e "$wanted" -- /dev/null $files; echo "=$?"; } | dd obs=1024k 2>/dev/null || echo "=$?"; done`;
@@ -20,7 +21,7 @@ const TAIL_LENGTH = 8;
 /** Time limit in ms for one list. */
 const READ_MS = 10_000;
 
-/** The matching lines of each file, by path. Files that are missing or closed to n3xd are left out. */
+/** The matching lines of each file, by path. Files that are missing or that n3xd may not read are left out. */
 export type Lines = ReadonlyMap<string, string>;
 
 /** Whether a path can be in a list. */
@@ -28,7 +29,7 @@ export function isListable(path: string): boolean {
   return !/[\s:]/.test(path);
 }
 
-/** One reading shell. It starts with the first list. */
+/** Reads kernel files through one long-lived shell, which starts with the first read. */
 export class KernelFiles {
   #shell: ReturnType<typeof execPiped> | undefined;
 
@@ -46,7 +47,7 @@ export class KernelFiles {
     return lines;
   }
 
-  /** The output of grep. */
+  /** Sends a request to the shell, and resolves with the output of grep. */
   #ask(request: string): Promise<string> {
     const shell = this.#shell ?? this.#start();
     return new Promise((resolve, reject) => {
@@ -110,7 +111,10 @@ function parseSlice(text: string, from: number, lines: Map<string, string>): num
   return at;
 }
 
-/** grep exits with 2 when a file is missing. That is normal, because a VM may end at any time. */
+/**
+ * Describes a failure by grep's exit code. Code 2, for a missing file, is not a failure, because a VM may end at any
+ * time.
+ */
 function problemOf(code: number): string | undefined {
   if (code <= 2) return undefined;
   return code === 127 ? 'grep or dd is not in the PATH of n3xd' : `grep ended with code ${code}`;

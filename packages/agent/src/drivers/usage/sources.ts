@@ -1,4 +1,7 @@
-/** Finds the files with the counters of VMs. The reading shell does the looking, for all VMs together. */
+/**
+ * Finds the files with the counters of VMs. The shell of kernel-files.ts reads what is needed for that, for all VMs
+ * together.
+ */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { readRunner } from '../microvm/runner.ts';
 import type { Sources, VmProcess } from './counters.ts';
@@ -7,13 +10,13 @@ import { isListable, type KernelFiles, type Lines } from './kernel-files.ts';
 /** VMs per turn of the event loop. */
 export const SLICE = 50;
 
-/** The files in which a runner lists its taps and its macvtaps. None if the shell cannot take their paths. */
+/** The files in which a runner lists its taps and its macvtaps. Empty if their paths cannot be passed to the shell. */
 function linkFiles({ runner }: VmProcess): string[] {
   if (runner === undefined || !isListable(runner)) return [];
   return [`${runner}/share/microvm/tap-interfaces`, `${runner}/share/microvm/macvtap-interfaces`];
 }
 
-/** A line of these files begins with the name of a link. */
+/** Parses a VM's network links from its {@link linkFiles}, where each line begins with the name of a link. */
 function listedLinks(vm: VmProcess, lines: Lines): Sources['links'] {
   const links: { name: string; isTap: boolean }[] = [];
   linkFiles(vm).forEach((file, at) => {
@@ -28,7 +31,10 @@ async function readLinks(runner: string): Promise<Sources['links']> {
   return interfaces.map((name, at) => ({ name, isTap: at < interfaces.length - macs.length }));
 }
 
-/** The places where the control group of a VM's own unit may be. Without a unit, a VM is in the group of n3xd. */
+/**
+ * The possible paths of the control group of a VM's own unit. Empty without a unit, because the VM is then in the group
+ * of n3xd.
+ */
 function groupsOf(root: string, { name, pid }: VmProcess, lines: Lines): string[] {
   const group = /^0::(.*)$/m.exec(lines.get(`${root}/proc/${pid}/cgroup`) ?? '')?.[1] ?? '';
   if (!group.endsWith(`/microvm@${name}.service`) || !isListable(group)) return [];

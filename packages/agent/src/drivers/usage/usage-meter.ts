@@ -14,11 +14,17 @@ import {
 import { KernelFiles } from './kernel-files.ts';
 import { findSources, SLICE } from './sources.ts';
 
-/** Time in ms for which a sample answers further requests. It is also the shortest base of a rate. */
+/**
+ * Time in ms for which a sample answers further requests. It is also the shortest interval over which a rate is
+ * computed.
+ */
 const FRESH_MS = 500;
-/** Longest base of a rate, in ms. */
+/** Longest interval over which a rate is computed, in ms. */
 const RECENT_MS = 12_000;
-/** Time in ms after the last request until it lets go of everything. Longer than the usual time between scrapes. */
+/**
+ * Time in ms after the last request until the meter releases its shell and samples. Longer than the usual time between
+ * scrapes.
+ */
 const LINGER_MS = 150_000;
 
 /** All counters at one moment. */
@@ -71,7 +77,7 @@ export class UsageMeter implements HostMeter {
     return [first, await this.sample()];
   }
 
-  /** Lets go of everything, until the next request. */
+  /** Ends the shell and drops all samples, until the next request. */
   close(): void {
     clearTimeout(this.#linger);
     this.#files.close();

@@ -17,7 +17,7 @@ import type { BuiltRunner, Nix } from '../../nix/nix-build.ts';
 import { writeBuilt } from '../microvm/built-file.ts';
 import { GUEST_FILE, writeGuest } from '../microvm/guest-file.ts';
 import { handOverText } from '../microvm/host-units.ts';
-import { closeVmFiles, type Layout, type Left } from '../microvm/layout.ts';
+import { closeVmFiles, type Layout, type VmRecords } from '../microvm/layout.ts';
 import { LIVE_FILE } from '../microvm/live-file.ts';
 import { MARKER_FILE, type Marker, type Run, writeMarker } from '../microvm/marker.ts';
 import { PLACES_FILE } from '../microvm/places-file.ts';
@@ -37,7 +37,7 @@ export type FoundVm =
       readonly name: string;
       readonly pid: number | null;
       readonly flake: string | null;
-      /** The former owner, in words, when n3x made it for another cluster or host. */
+      /** Describes the former owner, if n3x made the microVM for another cluster or host. */
       readonly leftBy?: string;
     }
   /** Remains of a microVM without a runner: it was deleted in part or never finished. */
@@ -131,7 +131,10 @@ export class Adoption {
     throw missing ?? notAdoptable(found);
   }
 
-  /** Writes the marker of a VM that is on the host. If its process runs, it becomes the VM's process. */
+  /**
+   * Takes over a microVM on this host by writing its marker, the file that says n3x manages it. If its process runs,
+   * that becomes the VM's process.
+   */
   async adopt(vm: DriverVm, examined?: Adoptable): Promise<void> {
     const { layout, supervisor, inputHash } = this.#context;
     const { name } = vm;
@@ -190,10 +193,12 @@ export class Adoption {
       await writeBuilt(layout, name, { runner, pins: pin === undefined ? [] : [pin] }, rebuilds);
   }
 
-  /** Removes the marks of n3x, the marker last. The process keeps running and nothing ends it any more. */
+  /**
+   * Hands a VM back by removing n3x's files, the marker last. The process keeps running, and n3x no longer stops it.
+   */
   async release(name: string, uid: string): Promise<void> {
     const { layout, supervisorOf } = this.#context;
-    // The host's configuration may have taken the VM back already. The marker must go then too.
+    // The host's configuration may have taken the VM back already. The marker must be removed in that case too.
     const claim = await layout.claimByFiles(name);
     if (claim.kind !== 'managed' || claim.marker.uid !== uid) return;
     const supervisor = supervisorOf(claim.marker);
@@ -208,25 +213,28 @@ export class Adoption {
 }
 
 function notAdoptable(found: FoundVm): DriverFailure {
-  const message = `the microVM ${found.name} on this host cannot be adopted: ${whyNot(found)}`;
+  const message = `the microVM ${found.name} on this host cannot be adopted: ${whyNotAdoptable(found)}`;
   return new DriverFailure('NotAdoptable', message, false);
 }
 
-/** Gives a directory back to its former owner. */
-async function putBack(directory: string, left: Left | undefined): Promise<void> {
+/** Restores the ownership files of a directory after a failed adoption. */
+async function putBack(directory: string, left: VmRecords | undefined): Promise<void> {
   if (left?.mark !== undefined) await writeMark(directory, left.mark);
   else await discard(join(directory, HOST_MARK_FILE));
   if (left !== undefined) await writeMarker(directory, left.marker);
   else await discard(join(directory, MARKER_FILE));
 }
 
-/** The guest has printed its boot long ago, and perhaps to no log. Other probes can still be asked. */
+/**
+ * Returns the run record for an adopted process. A console probe counts as passed, because the guest printed its boot
+ * messages long ago, perhaps to no log. Other probes can still run.
+ */
 function adoptedRun(run: Run, { restarts }: Marker, { spec }: DriverVm): Run {
   return { ...run, restarts, readySeen: run.readySeen || spec.readiness.type === 'console' };
 }
 
-/** Why a microVM cannot be adopted, in words. */
-export function whyNot(found: FoundVm): string {
+/** Returns a message that explains why a microVM cannot be adopted. */
+export function whyNotAdoptable(found: FoundVm): string {
   const adopt = `\`n3xctl vm adopt ${found.name} --flake FLAKE#HOST\``;
   switch (found.kind) {
     case 'managed':

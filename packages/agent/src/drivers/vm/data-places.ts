@@ -1,8 +1,11 @@
-/** Records the images and shares of a build, and keeps a guest from starting on an empty one where it had data. */
+/**
+ * Records a build's places, which are the images and shares where its guest keeps data. Prevents a guest from starting
+ * with an empty place where it had data.
+ */
 import { join, relative } from 'node:path';
 import { locatePlaces } from '@n3x/core/guest/data-places';
 import { droppedVolumeProblem } from '@n3x/core/host/vm/data-places';
-import { type DataPlace, isBelow, isInside, isOnDisk, isSamePlace } from '@n3x/core/model/volume/data-place';
+import { type DataPlace, isBelow, isInVmDirectory, isOnDisk, isSamePlace } from '@n3x/core/model/volume/data-place';
 import { dataPlaceText } from '@n3x/core/model/volume/data-place-text';
 import { isOnSharedStorage, serves } from '@n3x/core/model/volume/vm-data';
 import type { DriverVm } from '@n3x/core/ports/driver';
@@ -46,16 +49,16 @@ function plainPlaces({ volumes = [] }: DriverVm, places: readonly DataPlace[]): 
   );
 }
 
-/** Whether a place holds files that only a host can give the guest, such as its keys. */
+/** Whether a place is an input: it holds read-only files that only a host can give the guest, such as its keys. */
 function isInput(place: DataPlace): boolean {
-  return place.readOnly === true && !isInside(place) && place.path !== '/nix/store';
+  return place.readOnly === true && !isInVmDirectory(place) && place.path !== '/nix/store';
 }
 
 /** A place with the facts of this host, instead of those of the host that evaluated it. */
 async function onThisHost(layout: Layout, name: string, evaluated: DataPlace): Promise<DataPlace> {
   const { isOccupied: _, obstacle: known, ...place } = evaluated;
   if (isInput(place)) return { ...place, ...(!(await isVacant(place.path)) && { isOccupied: true }) };
-  if (!isInside(place)) return evaluated;
+  if (!isInVmDirectory(place)) return evaluated;
   const cannotMount = place.type === 'share' && !(await canMountShares());
   const obstacle = cannotMount ? 'mounts' : place.type === 'image' && known;
   const path = layout.path(name, place.path);
@@ -105,8 +108,9 @@ async function foreignProblem(layout: Layout, name: string, places: readonly Dat
 }
 
 /**
- * Refuses a host that lacks what the guest needs from it. A move builds first, so the guest then keeps running where it is.
- * The host module of microvm.nix creates the sources of shares, so an empty one counts as missing if the VM's former host had files there.
+ * Rejects if this host lacks files that the guest needs from it. A move builds first, so the guest then keeps running
+ * where it is. The host module of microvm.nix creates the sources of shares, so an empty source counts as missing if
+ * the VM's former host had files there.
  */
 async function refuseMissingInputs(layout: Layout, vm: DriverVm, places: readonly DataPlace[]): Promise<void> {
   const { places: installed } = await readPlacesRecord(layout, vm.name);
@@ -116,7 +120,7 @@ async function refuseMissingInputs(layout: Layout, vm: DriverVm, places: readonl
     const isEmptied = isInput(place) && place.isOccupied === true && (await isVacant(full));
     const why = isEmptied
       ? `is missing or empty on this host: put its files at ${full}`
-      : await absence(vm, place, full);
+      : await missingDataReason(vm, place, full);
     if (why !== undefined)
       throw new DriverFailure('VolumeMissing', `${dataPlaceText(place)} of ${vm.name} ${why}`, true);
   }
@@ -156,7 +160,7 @@ async function placesIn(layout: Layout, name: string, runner: string): Promise<D
   return places;
 }
 
-/** Records the places of an adopted microVM. Its runners may be older than its flake, and so have further ones. */
+/** Records the places of an adopted microVM. Its runners may be older than its flake, and so have additional places. */
 export async function adoptPlaces(layout: Layout, vm: DriverVm, evaluated?: readonly DataPlace[]): Promise<void> {
   const { name, spec } = vm;
   const current = await layout.readLink(name, 'current');
@@ -171,6 +175,7 @@ export async function adoptPlaces(layout: Layout, vm: DriverVm, evaluated?: read
   await noteSeen(layout, vm, places);
 }
 
+/** Records which places exist at this start and on which mount, so that a later start can notice their loss. */
 async function noteSeen(layout: Layout, vm: DriverVm, places: readonly DataPlace[]): Promise<void> {
   const seen: PlacesRecord['seen'] = [];
   for (const { path, type } of plainPlaces(vm, places)) {
@@ -191,8 +196,11 @@ export async function noteCreatedImages(layout: Layout, name: string): Promise<v
   await changePlacesRecord(layout, name, { seen });
 }
 
-/** Why the guest would not find its data at a place, as text to follow it. `seen` is its record of the last start. */
-async function absence(
+/**
+ * Returns why the guest would not find its data at a place, as text that follows the place's name. Undefined if it
+ * would. `seen` is the place's record from the last start.
+ */
+async function missingDataReason(
   { name, spec, detachedPaths }: DriverVm,
   place: DataPlace,
   full: string,
@@ -209,7 +217,10 @@ async function absence(
   return `is missing on this host: bring ${full} back, or create ${EMPTY[place.type === 'share' ? 'share' : 'image']}`;
 }
 
-/** The folders of the outer share are its guest's. So they keep their owners, and any of them may be a link. */
+/**
+ * Creates the source of a nested share inside the outer share. The guest controls the folders there, so existing ones
+ * keep their owners, and links are not followed.
+ */
 async function createInShare(layout: Layout, outer: string, path: string): Promise<void> {
   await using opened = new AsyncDisposableStack();
   let parent = opened.use(await open(outer, 'r'));
@@ -230,13 +241,15 @@ async function createSource(layout: Layout, name: string, place: DataPlace, all:
   const outer = all.find((one) => one !== place && one.type === 'share' && isBelow(place.path, one.path));
   if (outer !== undefined)
     return await createInShare(layout, await hostPath(layout, name, outer.path), relative(outer.path, place.path));
-  const path = isInside(place) ? await guardedPath(layout, name, place.path) : place.path;
+  const path = isInVmDirectory(place) ? await guardedPath(layout, name, place.path) : place.path;
   if ((await mkdir(path, { recursive: true })) === undefined) return;
   await chmod(path, SOURCE_MODE);
   await layout.own(path);
 }
 
-/** A runner creates a new, empty image for a missing one. Refuse that if the old one held data. */
+/**
+ * Rejects if one of the images that held data is missing, because the runner would create an empty one in its place.
+ */
 async function refuseLostImages(layout: Layout, name: string, images: readonly string[]): Promise<void> {
   for (const image of images) {
     if (await exists(layout.path(name, image))) continue;
@@ -256,7 +269,7 @@ export async function preparePlaces(layout: Layout, vm: DriverVm, marker: Marker
   await refuseLostImages(layout, name, marker.volumes.filter(isUsed));
   for (const place of plain) {
     const full = await hostPath(layout, name, place.path);
-    const why = await absence(
+    const why = await missingDataReason(
       vm,
       place,
       full,

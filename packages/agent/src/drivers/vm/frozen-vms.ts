@@ -5,7 +5,7 @@ import { Slots } from '../../base/slots.ts';
 import type { FenceDirectory } from '../fence/fence-directory.ts';
 import type { Run } from '../microvm/marker.ts';
 
-/** Thaws at a time. Each must end within a lease, so they must not slow each other down. */
+/** Maximum number of concurrent thaws. Each must end within a lease, so they must not slow each other down. */
 const THAWS_MAX = 4;
 
 type Fence = Pick<FenceDirectory, 'hasFrozen' | 'thaw'>;
@@ -15,15 +15,15 @@ type ReadRun = () => Promise<Pick<Run, 'id' | 'pid'> | null>;
 /** The freezes of one process. Times are in ms on the boot clock. */
 interface Freezes {
   readonly pid: number;
-  /** When the current one was noticed; undefined while the process runs. */
+  /** When the current freeze was noticed; undefined while the process runs. */
   sinceMs: number | undefined;
   thawedAtMs: number | undefined;
-  /** Total length of the earlier ones. */
+  /** Total length of the earlier freezes. */
   pastMs: number;
 }
 
 /** The newest request for a thaw. */
-interface Asked {
+interface ThawRequest {
   /** The end of its lease, on the boot clock. */
   untilMs: number;
   isTried: boolean;
@@ -35,7 +35,7 @@ export class FrozenVms {
   readonly #freezes = new Map<string, Freezes>();
   readonly #slots = new Slots(THAWS_MAX);
   /** The VMs whose thaw is under way. */
-  readonly #asked = new Map<string, Asked>();
+  readonly #thawRequests = new Map<string, ThawRequest>();
 
   constructor(fence: () => Fence) {
     this.#fence = fence;
@@ -75,27 +75,28 @@ export class FrozenVms {
   }
 
   /**
-   * Resumes a frozen run, unless `untilMs` passes first. Returns whether this call did. Each renewal of the lease asks again.
-   * While a thaw is under way, such a call only gives it the new time, so a slow host piles up no attempts that come too late.
+   * Resumes a frozen run, unless `untilMs` passes first. Returns whether this call resumed it. Each renewal of the
+   * lease calls this again. While a thaw is under way, such a call only updates its deadline, so that a slow host does
+   * not pile up expired attempts.
    */
   async thaw(name: string, readRun: ReadRun, untilMs: number): Promise<boolean> {
-    const underWay = this.#asked.get(name);
+    const underWay = this.#thawRequests.get(name);
     if (underWay !== undefined) {
       underWay.untilMs = untilMs;
       underWay.isTried = false;
       return false;
     }
     const asked = { untilMs, isTried: false };
-    this.#asked.set(name, asked);
+    this.#thawRequests.set(name, asked);
     try {
       while (!asked.isTried) if (await this.#tryThaw(name, readRun, asked)) return true;
       return false;
     } finally {
-      this.#asked.delete(name);
+      this.#thawRequests.delete(name);
     }
   }
 
-  async #tryThaw(name: string, readRun: ReadRun, asked: Asked): Promise<boolean> {
+  async #tryThaw(name: string, readRun: ReadRun, asked: ThawRequest): Promise<boolean> {
     asked.isTried = true;
     const run = await readRun();
     if (run?.pid == null) return false;

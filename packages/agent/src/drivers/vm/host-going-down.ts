@@ -1,4 +1,7 @@
-/** Shuts the guests of a host down because the host goes down. */
+/**
+ * Shuts down the guests of a host when the host itself shuts down. It follows the loop's `ShutdownOrder`, which says
+ * which guests must wait for others.
+ */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describeError } from '@n3x/core/base/errors';
@@ -17,15 +20,15 @@ const STOP_SECONDS = SYSTEM_TIMEOUTS.stopTimeoutSeconds;
 /** Time in ms that a unit may take beyond its own limit, and that an action in progress may take to end. */
 const UNIT_LATE_MS = 30_000;
 const IDLE_MS = 10_000;
-/** Time in ms between two looks at the order. */
+/** Time in ms between two checks of the shutdown order. */
 const ORDER_POLL_MS = 100;
 
 /** The parts of the driver that this needs. */
-export interface GoingDown {
+export interface ShutdownContext {
   readonly watched: readonly DriverVm[];
   readonly frozen: Pick<FrozenVms, 'has'>;
   readonly journal: JournalPort;
-  /** The loop's latest order. */
+  /** Returns the loop's latest shutdown order. */
   order(): ShutdownOrder;
   /** Tells the loop that a guest has ended. */
   ended(): void;
@@ -36,13 +39,20 @@ export interface GoingDown {
   supervisorOf(marker: Marker): Supervisor;
 }
 
-/** Waits while the order says so. The loop has its own limits, and this one is for a loop that no longer runs. */
-async function waitWhile(host: GoingDown, sinceMs: number, mustWait: (order: ShutdownOrder) => boolean): Promise<void> {
+/**
+ * Waits while `mustWait` holds for the shutdown order. The loop limits each wait itself, so the deadline here only
+ * covers a loop that no longer runs.
+ */
+async function waitWhile(
+  host: ShutdownContext,
+  sinceMs: number,
+  mustWait: (order: ShutdownOrder) => boolean,
+): Promise<void> {
   const deadline = sinceMs + STOP_WAIT_MAX_SECONDS * 1000 + IDLE_MS;
   while (mustWait(host.order()) && performance.now() < deadline) await sleep(ORDER_POLL_MS);
 }
 
-async function shutDown(host: GoingDown, name: string, sinceMs: number): Promise<void> {
+async function shutDown(host: ShutdownContext, name: string, sinceMs: number): Promise<void> {
   await waitWhile(host, sinceMs, ({ held }) => held.includes(name));
   const timeoutSeconds = host.watched.find((vm) => vm.name === name)?.spec.stopTimeoutSeconds ?? STOP_SECONDS;
   const marker = await host.marker(name);
@@ -55,10 +65,10 @@ async function shutDown(host: GoingDown, name: string, sinceMs: number): Promise
 }
 
 /**
- * Resolves once each guest has ended or is out of time, and other hosts need this one no longer. Returns whether no guest runs,
- * and none can start any more.
+ * Resolves once each guest has ended or is out of time, and other hosts no longer need this host. Returns whether no
+ * guest runs, and none can start any more.
  */
-export async function shutDownGuests(host: GoingDown): Promise<boolean> {
+export async function shutDownGuests(host: ShutdownContext): Promise<boolean> {
   const findRunning = async () => (await host.findVms()).filter(({ kind, pid }) => kind === 'managed' && pid !== null);
   const sinceMs = performance.now();
   const asked = new Set<string>();

@@ -1,4 +1,7 @@
-/** The data that removals have set aside on this host, in the state directory and in pools. Only a user deletes it, by name. */
+/**
+ * Manages set-aside data: files that n3x moved away instead of deleting them when it removed a VM or volume. They lie
+ * in the state directory and in pools. Only a user deletes them, by name.
+ */
 import { basename, dirname } from 'node:path';
 import type { SetAsideView } from '@n3x/core/api/adoption-routes';
 import { describeError } from '@n3x/core/base/errors';
@@ -43,7 +46,7 @@ async function addSize(entry: TreeEntry, size: Size, untilMs: number): Promise<v
   }
 }
 
-/** Finds, measures and deletes that data. */
+/** Finds, measures and deletes set-aside data. */
 export class KeptData {
   readonly #options: KeptDataOptions;
   readonly #watcher = new Watcher({
@@ -76,7 +79,10 @@ export class KeptData {
     void this.#watcher.observe();
   }
 
-  /** All of it with sizes, the newest first. Then the file systems that are mounted in directories without a VM. */
+  /**
+   * Lists all set-aside data with sizes, the newest first. Then lists the file systems that are mounted in directories
+   * without a VM.
+   */
   async list(): Promise<SetAsideView[]> {
     const { layout } = this.#options;
     const found = (await this.#find()).slice(0, LISTED_MAX);

@@ -16,7 +16,7 @@ import type { Orphan } from './orphans.ts';
 
 /** A volume left by another cluster or host, and the microVM that still uses it. */
 export interface LeftBehind extends LeftVolume {
-  /** Who left it, in words. */
+  /** Describes who left it. */
   readonly leftBy: string;
   /** The microVM of this host that uses its image. */
   readonly usedBy?: string;

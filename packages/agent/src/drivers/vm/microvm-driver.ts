@@ -50,7 +50,7 @@ import { cleanLeft, findLeftVolumes, type LeftBehind } from './left-behind.ts';
 import { Transfers } from './live/transfers.ts';
 import { Observer } from './observer.ts';
 import { closeOldFiles } from './old-files.ts';
-import { clean, findOrphans, type Orphan, type OrphanContext } from './orphans.ts';
+import { cleanOrphan, findOrphans, type Orphan, type OrphanContext } from './orphans.ts';
 import { openGuestPort } from './ports/guest-port.ts';
 import { bootStartMs } from './probes/guest-boot.ts';
 import { DirectSupervisor } from './supervise/direct-supervisor.ts';
@@ -89,6 +89,7 @@ export class MicrovmDriver implements DriverPort {
   });
   /** Abort controllers of running builds, by token. */
   readonly #builds = new Map<number, AbortController>();
+  /** Resolves once the builds that an earlier n3xd left running have been ended. */
   readonly #buildersGone: Promise<void>;
   readonly #direct: DirectSupervisor;
   readonly #systemd: SystemdSupervisor;
@@ -334,7 +335,7 @@ export class MicrovmDriver implements DriverPort {
     const failed: { orphan: Orphan; message: string }[] = [];
     for (const orphan of (await this.findOrphans(interfaces)).filter(wanted)) {
       try {
-        await clean(context, orphan);
+        await cleanOrphan(context, orphan);
         cleaned.push(orphan);
         this.#options.journal.log('info', 'microvm.orphanCleaned', { ...orphan });
       } catch (error) {
@@ -397,7 +398,8 @@ export class MicrovmDriver implements DriverPort {
         const isQueued = action.type !== 'build' && this.guests.turns.keys().has(name);
         const inTurn = async () => (isQueued && this.#abort.signal.aborted ? undefined : await act());
         const work = action.type === 'build' ? act() : this.guests.turns.run(name, inTurn);
-        // A shutdown or a snapshot may take minutes. The next daemon goes on from there.
+        // A shutdown or a snapshot may take minutes, so do not wait for it when n3xd ends. The next daemon continues
+        // from there.
         await (action.type === 'stop' || isQueued ? Promise.race([work, this.#closing]) : work);
       } catch (error) {
         outcome = cancelled.signal.aborted ? BUILD_CANCELLED : failedOutcome(error);
@@ -540,7 +542,10 @@ export class MicrovmDriver implements DriverPort {
     throw new DriverFailure('NotManaged', `n3x manages no microVM ${name} on this host`, false);
   }
 
-  /** A running VM is stopped by the supervisor that started it, even if the configuration has changed. */
+  /**
+   * Returns the supervisor that started the VM's process, even if the configuration has changed since. Without a
+   * process, returns the configured one.
+   */
   #supervisorOf(marker: Marker): Supervisor {
     const kind = marker.run?.supervisor ?? this.choice.kind;
     return kind === 'systemd' ? this.#systemd : this.#direct;

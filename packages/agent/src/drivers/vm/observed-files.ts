@@ -1,10 +1,14 @@
+/**
+ * Reads the parts of an `ObservedVm` that come from files in the VM's directory. One of them is the marker, in which
+ * n3x records the VM's identity and its runs.
+ */
 import type { EvaluatedTap } from '@n3x/core/model/vm/revision';
 import type { LastExit, ObservedVm } from '@n3x/core/ports/driver';
 import { exists } from '../../base/files.ts';
 import { readBuilt } from '../microvm/built-file.ts';
 import { readCdroms } from '../microvm/cdroms-file.ts';
 import { readGuest } from '../microvm/guest-file.ts';
-import type { Layout, Left } from '../microvm/layout.ts';
+import type { Layout, VmRecords } from '../microvm/layout.ts';
 import type { Marker } from '../microvm/marker.ts';
 import { readPlacesRecord } from '../microvm/places-file.ts';
 import { readTaps } from '../microvm/taps-file.ts';
@@ -41,7 +45,7 @@ export async function readBuild(
 ): Promise<Pick<ObservedVm, 'evaluated' | 'built' | 'cdroms'>> {
   const built = isLinked ? (await readBuilt(layout, name))?.built : undefined;
   const guest = await readGuest(layout, name);
-  // Only a guest with Nix code of its user's has a count of disks.
+  // A count of disks exists only if the guest's configuration includes Nix code from its user.
   const record = evaluated?.disks === undefined ? undefined : await readPlacesRecord(layout, name);
   const places = record?.runner === (links.currentRunner ?? record?.runner) ? record?.places : undefined;
   return {
@@ -83,7 +87,7 @@ export async function readLastEnd(
 }
 
 /** The identity and the counters in a VM's marker, with times on the boot clock. */
-export function managedOf({ marker, mark }: Left, layout: Layout): NonNullable<ObservedVm['managed']> {
+export function managedOf({ marker, mark }: VmRecords, layout: Layout): NonNullable<ObservedVm['managed']> {
   const { uid, epoch, builtGeneration, restarts, startedGeneration, again } = marker;
   return {
     uid,

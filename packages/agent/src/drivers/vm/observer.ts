@@ -1,4 +1,7 @@
-/** Finds the VMs on the host by inspecting it, and reports changes. */
+/**
+ * Finds the VMs on the host by inspecting it, runs their probes, and reports changes. A run is one process of a VM. The
+ * current run is recorded in the VM's marker, n3x's file in its directory.
+ */
 
 import { same } from '@n3x/core/machine/state/difference';
 import { healthOf as healthSettings } from '@n3x/core/model/vm/care';
@@ -26,7 +29,7 @@ import { listensOn } from './ports/host-sockets.ts';
 import { guestAccepted } from './ports/qemu-forward.ts';
 import { GuestSigns } from './probes/guest-signs.ts';
 import { type Answer, ask, no, type ProbeContext } from './probes/probe.ts';
-import { type Condition, ProbeLoop, UNASKED } from './probes/probe-loop.ts';
+import { type Condition, ProbeLoop, UNPROBED } from './probes/probe-loop.ts';
 import { StalledGuests } from './probes/stalled-guests.ts';
 import type { RunningProcess, Supervisor } from './supervise/supervisor.ts';
 import type { Switches } from './switch/switches.ts';
@@ -54,7 +57,7 @@ export interface ObserverOptions {
   readonly onError: (error: unknown) => void;
 }
 
-/** How one check inspects the VMs of each supervisor. */
+/** The function that inspects the VMs of each supervisor, cached for one check. */
 type Surveys = Map<Supervisor, Supervisor['inspect']>;
 
 interface Probed {
@@ -120,7 +123,10 @@ export class Observer {
     this.#refreshIfOutdated(before);
   }
 
-  /** A check reads the files of all VMs, and the list matters only for those with a process. */
+  /**
+   * Schedules a check if the entry of a running VM in the watch list has changed. Other entries do not matter, and a
+   * check reads the files of all VMs.
+   */
   #refreshIfOutdated(before: ReadonlyMap<string, DriverVm>): void {
     if ([...this.#running.keys()].some((name) => !same(before.get(name), this.#watched.get(name)))) this.refresh();
   }
@@ -191,16 +197,18 @@ export class Observer {
     const thawedAtMs = process && this.#continuedAtMs(name, process.pid);
     if (claim.kind === 'free') return undefined;
     const { links, isLinked } = await readRunners(layout, name);
-    // Foreign VMs are neither tended nor probed. Their owner decides about them.
+    // Foreign VMs get no upkeep and no probes. Their owner decides about them.
     if (claim.kind === 'foreign') {
       const { left } = claim;
       return { name, ...(left === undefined ? {} : { managed: managedOf(left, layout) }), ...links, ready: false };
     }
     if (claim.mark === undefined) await layout.sign(layout.directory(name));
-    const running = process ?? endingOf(claim.marker);
+    const running = process ?? endingProcess(claim.marker);
     const isReceiving = live.transfer?.side === 'receiver' && isUnderWay(live.transfer);
-    const condition = running === undefined || isReceiving ? UNASKED : this.#condition(name, claim.marker, running.pid);
-    // After the condition, so that the signs of a ready guest include all that it has printed before.
+    const condition =
+      running === undefined || isReceiving ? UNPROBED : this.#condition(name, claim.marker, running.pid);
+    // Read the console after the condition, so that the signs of a ready guest include all that it printed before it
+    // was ready.
     if (process !== undefined) await this.#readSigns(name, process.pid, links.bootedRunner, condition);
     const marker = condition.ready ? await this.#noteVolumes(name, claim.marker) : claim.marker;
     const used = await this.#volumesOf(name, marker, process);
@@ -255,7 +263,10 @@ export class Observer {
     return { claim, process, live: fenceIndex ? { ...live, fenceIndex } : live };
   }
 
-  /** After a reboot within its process, a guest has to get ready again. */
+  /**
+   * Updates what a guest's console and reboots show (`GuestSigns`). After a reboot within its process, the guest has to
+   * become ready again.
+   */
   async #readSigns(name: string, pid: number, runner: string | undefined, { ready }: Condition): Promise<void> {
     if (runner === undefined) return;
     const signs =
@@ -273,7 +284,7 @@ export class Observer {
     if (signs.reboots === reboots || probed === undefined) return;
     probed.loop.stop();
     this.#probes.delete(name);
-    await this.#store(name, probed.runId, UNASKED);
+    await this.#store(name, probed.runId, UNPROBED);
     this.refresh();
   }
 
@@ -318,18 +329,24 @@ export class Observer {
     return continuedAtMs === undefined ? thawedAtMs : Math.max(continuedAtMs, thawedAtMs ?? 0);
   }
 
-  /** A pause in a full pool may be over before any poll has shown it. */
+  /**
+   * Asks QEMU whether the guest runs, and tells the guest agents when it was resumed. A pause due to a full pool may be
+   * over before any poll has shown it.
+   */
   #askQemu(name: string, pid: number): void {
     void this.#stalled.ask(pid, () => this.#options.agents?.notePause({ name, pid }, false));
   }
 
-  /** The VM's registration with the fencing watchdog may have been removed along with its directory. Returns what it confirms. */
+  /**
+   * Renews the VM's registration with the fencing watchdog, which may have been removed along with its directory.
+   * Returns the VM's `fenceIndex` once the registration matches it.
+   */
   async #keepFenced(name: string, marker: Marker, pid: number): Promise<number | undefined> {
     const vm = this.#watched.get(name);
     if (vm === undefined || vm.uid !== marker.uid) return undefined;
     const isChanging = vm.fenceIndex !== undefined;
     try {
-      // Only a listed guest can be thawed.
+      // Keep a frozen guest registered, because only a registered guest can be thawed.
       if (isChanging && !vm.fenced && (await this.#options.frozen.poll(name, pid))) return undefined;
       const rules = {
         fenced: vm.fenced,
@@ -358,14 +375,18 @@ export class Observer {
 
   /** The condition of the guest in this run. Starts to probe it if necessary. */
   #condition(name: string, marker: Marker, pid: number): Condition {
-    const condition = this.#probed(name, marker, pid);
+    const condition = this.#probedCondition(name, marker, pid);
     const said = this.#stalled.problem(pid);
     return said === undefined ? condition : { ...condition, unhealthy: true, said };
   }
 
-  #probed(name: string, marker: Marker, pid: number): Condition {
+  /**
+   * Returns the condition that the probes have found so far. Starts a new probe loop if the run or the probe settings
+   * have changed.
+   */
+  #probedCondition(name: string, marker: Marker, pid: number): Condition {
     const { run } = marker;
-    if (run === null) return UNASKED;
+    if (run === null) return UNPROBED;
     const last = this.#probes.get(name);
     // An adoption declares its guest ready, perhaps after the probes have begun.
     const probed = run.readySeen && last?.loop.condition.ready === false ? undefined : last;
@@ -464,17 +485,17 @@ function storedCondition({ readySeen, unhealthySaid }: Run): Condition {
   return { ready: readySeen, unhealthy: true, said: unhealthySaid };
 }
 
-/** Everything that affects a loop's probes, as text. */
+/** Serialises everything that affects a loop's probes, for comparison. */
 function probeSettings({ spec, allocation, seenAddresses }: DriverVm): string {
   const leases = seenAddresses?.flatMap(({ leased }) => leased ?? []) ?? [];
   return JSON.stringify([spec.readiness, spec.health, spec.readyTimeoutSeconds, allocation, ...leases]);
 }
 
 /**
- * The process of a run whose end is not recorded yet. It counts as running until then: without its exit a VM would start again
- * whatever its restart policy says.
+ * Returns the process of a run whose end is not recorded yet. It counts as running until then, because without a
+ * recorded exit the VM would start again regardless of its restart policy.
  */
-function endingOf({ run }: Marker): RunningProcess | undefined {
+function endingProcess({ run }: Marker): RunningProcess | undefined {
   return run?.pid == null ? undefined : { pid: run.pid, startedAtMs: run.startedAtMs };
 }
 

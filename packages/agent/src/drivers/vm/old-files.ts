@@ -1,9 +1,9 @@
-/** The files of VMs from a time when every user of the host could read them. */
+/** Restricts the permissions of VM files that older versions left readable for every user of the host. */
 import { describeError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { closeVmFiles, type Layout } from '../microvm/layout.ts';
 
-/** Closes them to other users. Never rejects. */
+/** Removes other users' access to the files of all managed VMs. Never rejects. */
 export async function closeOldFiles(layout: Layout, journal: JournalPort): Promise<void> {
   try {
     for (const name of await layout.names()) {

@@ -6,7 +6,7 @@ import type { Exec } from '../../base/exec.ts';
 import { RUN_ID_VARIABLE } from '../../base/process-identity.ts';
 import { scratch } from '../../base/test-scratch.ts';
 import { Layout } from '../microvm/layout.ts';
-import { clean, findOrphans, type Orphan, type OrphanContext } from './orphans.ts';
+import { cleanOrphan, findOrphans, type Orphan, type OrphanContext } from './orphans.ts';
 import { changeUnit } from './supervise/unit-drop-in.ts';
 import { eventually, isAlive } from './test-host.ts';
 
@@ -84,7 +84,7 @@ t.test('remains of deleted VMs are found and removed', async (t) => {
     ],
     'not what is in use, given to a VM here, or under way',
   );
-  for (const orphan of found) await clean(context, orphan);
+  for (const orphan of found) await cleanOrphan(context, orphan);
   t.same(
     calls.filter((call) => !call.includes('list-units')),
     [
@@ -102,7 +102,7 @@ t.test('remains of deleted VMs are found and removed', async (t) => {
 t.test('what cannot be taken away says why', async (t) => {
   const { context } = await setUp(t);
   const orphan: Orphan = { kind: 'interface', what: 'busy0', why: '', ours: true };
-  await t.rejects(clean(context, orphan), { message: 'ip link delete busy0: Device or resource busy' });
+  await t.rejects(cleanOrphan(context, orphan), { message: 'ip link delete busy0: Device or resource busy' });
 });
 
 t.test('a process of n3x whose directory is gone is found', async (t) => {
@@ -119,7 +119,7 @@ t.test('a process of n3x whose directory is gone is found', async (t) => {
   await eventually(async () => (await find()).length === 1);
   const [orphan] = await find();
   t.match(orphan, { kind: 'process', what: String(pid), ours: true, why: /lost, which no longer exists$/ });
-  if (orphan !== undefined) await clean(context, orphan);
+  if (orphan !== undefined) await cleanOrphan(context, orphan);
   await eventually(async () => !(await isAlive(pid)));
-  if (orphan !== undefined) await t.resolves(clean(context, orphan), 'what has ended meanwhile is clean');
+  if (orphan !== undefined) await t.resolves(cleanOrphan(context, orphan), 'what has ended meanwhile is clean');
 });

@@ -21,7 +21,7 @@ export interface Orphan {
   readonly kind: OrphanKind;
   /** Its name: a path, a unit, an interface or a process id. */
   readonly what: string;
-  /** Why it has no owner, in words. */
+  /** Explains to the user why it has no owner. */
   readonly why: string;
   /** Whether n3x made it. */
   readonly ours: boolean;
@@ -68,8 +68,8 @@ export async function findOrphans(
   return parts.flat();
 }
 
-/** Removes one of them. Rejects with the system's error, or with the message of the tool that it uses. */
-export async function clean(context: OrphanContext, orphan: Orphan): Promise<void> {
+/** Removes an orphan. Rejects with the system's error, or with the message of the tool that it uses. */
+export async function cleanOrphan(context: OrphanContext, orphan: Orphan): Promise<void> {
   const run = async (argv: readonly [string, ...string[]]) => {
     const { code, stderr, spawnError } = await context.exec(argv, { timeoutMs: CALL_TIMEOUT_MS });
     if (code !== 0) throw new Error(`${argv.join(' ')}: ${spawnError ?? (stderr.trim() || `exit code ${code}`)}`);
@@ -99,7 +99,10 @@ export async function clean(context: OrphanContext, orphan: Orphan): Promise<voi
   }
 }
 
-/** Earlier builds renamed a VM's directory with all its data and mounts before they emptied it. */
+/**
+ * Removes a temporary directory of n3x, and rejects if it has mounts or foreign files. It may have those because
+ * earlier builds renamed a VM's whole directory before they emptied it.
+ */
 async function cleanDirectory(layout: Layout, path: string): Promise<void> {
   await refuseMounts(path);
   const kept = await layout.clear(OUR_DIRECTORY.exec(basename(path))?.[1] ?? 'vm', path);
@@ -195,14 +198,14 @@ async function strayDirectories({ layout, stateDir }: OrphanContext, busy: Reado
   const orphans: Orphan[] = [];
   for (const entry of await namesIn(stateDir)) {
     const path = join(stateDir, entry);
-    const half = OUR_DIRECTORY.exec(entry)?.[1];
-    if (half !== undefined) {
-      if (!busy.has(half)) {
+    const interruptedVm = OUR_DIRECTORY.exec(entry)?.[1];
+    if (interruptedVm !== undefined) {
+      if (!busy.has(interruptedVm)) {
         orphans.push({
           kind: 'directory',
           what: path,
-          why: `n3x was interrupted while it created or removed ${half}`,
-          ours: await layout.isOwn(half, path),
+          why: `n3x was interrupted while it created or removed ${interruptedVm}`,
+          ours: await layout.isOwn(interruptedVm, path),
         });
       }
       continue;

@@ -1,4 +1,4 @@
-/** Fits the disks and network cards of a QEMU guest to this host, just before its start. */
+/** Adapts the I/O options of a QEMU guest's disks and network cards to this host, just before its start. */
 import { resolve } from 'node:path';
 import { BRIDGE_HELPER } from '@n3x/core/guest/interfaces';
 import { START_ARGUMENTS } from '@n3x/core/model/move/live';
@@ -18,7 +18,10 @@ import type { MachineHost } from './boot/machines.ts';
 
 type Host = Pick<MachineHost, 'layout' | 'probes'> & { readonly system: NixSystem };
 
-/** What the disks among these volumes allow. Their images must be linked. Rejects with a system error. */
+/**
+ * Finds which I/O features, such as direct I/O and io_uring, each disk among these volumes supports. Their images must
+ * be linked. Rejects with a system error.
+ */
 export async function volumeSupport(
   { layout, probes }: Host,
   vm: string,
@@ -29,7 +32,7 @@ export async function volumeSupport(
   const found: VolumeSupport[] = [];
   for (const { name, pool, mirror } of disks) {
     const link = layout.path(vm, `${name}.img`);
-    // By its path in the pool, so that a hanging pool holds up no other.
+    // Check the image by its path in the pool instead of its link, so that a hanging pool holds up no other pool.
     const image = await imageSupport(
       resolve(layout.directory(vm), (await unlessCode(readlink(link), 'EINVAL')) ?? link),
     );
@@ -70,7 +73,10 @@ async function addArguments(host: Host, vm: DriverVm, runner: string): Promise<V
   return uses.length + fallbacks.length === 0 ? undefined : { uses, fallbacks };
 }
 
-/** Adds to the arguments of this start, and notes what the guest gets. Rejects with a `DriverFailure` or a system error. */
+/**
+ * Adds the I/O options to QEMU's arguments for this start, and records which features the guest gets. Rejects with a
+ * `DriverFailure` or a system error.
+ */
 export async function prepareIo(host: Host, vm: DriverVm, runner: string): Promise<void> {
   await noteLive(host.layout, vm.name, { io: await addArguments(host, vm, runner) });
 }

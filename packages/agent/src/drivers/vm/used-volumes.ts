@@ -12,7 +12,7 @@ import { IMAGE_FILE } from '../storage/pools/pool-driver.ts';
 import { PoolReads } from '../storage/pools/pool-reads.ts';
 import { placeOf } from '../storage/volumes/volume-places.ts';
 
-/** Time in ms after which a VM is read again without a cause. */
+/** Maximum age in ms of a VM's cached list of volumes. */
 const FRESH_MS = 300_000;
 /** Maximum number of file descriptors of one process that are read. A hypervisor opens its disks early. */
 const DESCRIPTORS_MAX = 1024;
@@ -35,10 +35,12 @@ interface Reading {
   readonly volumes: readonly UsedVolume[];
 }
 
+/** The uid of the volume that an image path belongs to. Undefined for any other path. */
 function uidOf(image: string): string | undefined {
   return basename(image) === IMAGE_FILE ? placeOf('', basename(dirname(image)))?.uid : undefined;
 }
 
+/** Lists the `<name>.img` symlinks in a VM's directory that point to volumes. */
 async function linksOf(layout: Directories, vm: string): Promise<Link[]> {
   const links: Link[] = [];
   for (const file of await namesIn(layout.directory(vm))) {
@@ -60,7 +62,7 @@ export async function unlinkOthers(layout: Directories, vm: string, kept: readon
   }
 }
 
-/** The kernel answers this without the disks of the files. */
+/** Lists the paths that a process has open. The kernel answers without touching the disks that hold those files. */
 async function openFiles(pid: number): Promise<string[]> {
   const descriptors = ((await unlessGone(namesIn(`/proc/${pid}/fd`))) ?? []).map(Number).sort((a, b) => a - b);
   const files: string[] = [];
@@ -80,7 +82,10 @@ export class UsedVolumes {
     this.#layout = layout;
   }
 
-  /** The volumes of a VM. It reads them again when `pid` or `run` has changed, or after {@link forget}. */
+  /**
+   * Returns the volumes of a VM, from a cache. Reads them again when `pid` or `run` has changed, or after
+   * {@link forget}.
+   */
   async of(vm: string, pid: number | undefined, run: string): Promise<readonly UsedVolume[]> {
     const key = `${pid}/${run}`;
     const last = this.#last.get(vm);
@@ -112,7 +117,10 @@ export class UsedVolumes {
     return [...volumes.values()];
   }
 
-  /** Empty if the pool has failed, which the volume driver reports. */
+  /**
+   * Resolves an image to its block device. Returns an empty string if the pool has failed, which the volume driver
+   * reports.
+   */
   #deviceOf(image: string): Promise<string> {
     return this.#reads.run(dirname(dirname(image)), () => realpath(image)).catch(() => '');
   }

@@ -50,7 +50,7 @@ export interface ActionContext extends MachineHost {
   readonly secrets?: SecretDisks | undefined;
   readonly devices?: VmDevices | undefined;
   readonly agents?: Pick<GuestAgents, 'beginKeys'>;
-  /** The switch of the present membership. */
+  /** The directory of the fencing watchdog for the host's present membership. */
   readonly fence: FenceDirectory;
   /** Rejects while the disk with the state directory is not mounted. */
   readonly checkStateDirectory: () => Promise<void>;
@@ -79,7 +79,10 @@ export class VmActions {
     this.#context = context;
   }
 
-  /** Performs an action. The signal aborts a build. `firings`: those of the fencing watchdog when the loop asked. */
+  /**
+   * Performs an action. The signal aborts a build. `firings` is how often the fencing watchdog had fired when the
+   * action was requested.
+   */
   async perform(action: DriverAction, signal: AbortSignal, firings = this.#context.fence.firings): Promise<void> {
     switch (action.type) {
       case 'build':
@@ -121,7 +124,7 @@ export class VmActions {
       await layout.updateMarker(vm.name, (before) => ({ ...before, epoch: vm.epoch, builtGeneration: vm.generation }));
       return;
     }
-    if (await this.#bringBack(vm, inputHash)) return;
+    if (await this.#restoreBuild(vm, inputHash)) return;
     await this.#context.buildersGone;
     const { built, resources } = await this.make(vm, signal);
     await installPlaces(layout, vm, built.runner, resources?.places);
@@ -143,7 +146,10 @@ export class VmActions {
     await this.#context.layout.install(name, runner, await this.#context.switches?.keptRunner(name));
   }
 
-  /** Without that runner the migration is an offline one, so this does not fail the build. */
+  /**
+   * Fetches the runner that a switched guest originally booted, for a live migration. Without it the migration is
+   * offline, so a missing runner does not fail the build.
+   */
   async #obtainBooted({ name, booted }: DriverVm, signal: AbortSignal): Promise<void> {
     const { layout, builder } = this.#context;
     if (booted === undefined || !(await builder.obtain(name, booted, signal))) return;
@@ -151,7 +157,10 @@ export class VmActions {
     await rm(layout.path(name, ROOTS), { recursive: true, force: true });
   }
 
-  /** If a VM moves during its build, both hosts build it. The one in the log counts. */
+  /**
+   * Whether this host's build used different source versions from the build in the log. If a VM moves during its build,
+   * both hosts build it, and the build in the log wins.
+   */
   async #hasOtherSources({ name, made, claimed }: DriverVm): Promise<boolean> {
     const wanted = made ?? claimed;
     const own = wanted && (await readBuilt(this.#context.layout, name))?.built;
@@ -174,8 +183,11 @@ export class VmActions {
     return { built: isHere ? asBuilt(other) : built, resources: { vcpu, memoryMib } };
   }
 
-  /** Makes an earlier build `current` again if it still exists. The flake's link names what it was built from. */
-  async #bringBack(vm: DriverVm, inputHash: string): Promise<boolean> {
+  /**
+   * Makes the build in `vm.restore` `current` again, and returns false if there is none or it no longer exists. The
+   * file `flake` is set to what it was built from.
+   */
+  async #restoreBuild(vm: DriverVm, inputHash: string): Promise<boolean> {
     const { layout } = this.#context;
     const { restore, spec } = vm;
     if (restore === undefined || !(await exists(`${restore.runner}/bin/microvm-run`))) return false;
@@ -198,7 +210,10 @@ export class VmActions {
     return true;
   }
 
-  /** The marker of the VM. Creates the state directory of a new VM. */
+  /**
+   * Returns the VM's marker, the file that marks its directory as managed by n3x. Creates the directory and the marker
+   * of a new VM.
+   */
   async #claim(vm: DriverVm): Promise<Marker> {
     const { layout, checkStateDirectory } = this.#context;
     await checkStateDirectory();
@@ -256,6 +271,7 @@ export class VmActions {
     if (guest !== undefined) await this.#context.switches?.perform(action, guest);
   }
 
+  /** The name and pid of a VM's running process. Undefined if it does not run. */
   async #guest({ name, uid }: Pick<DriverVm, 'name' | 'uid'>): Promise<{ name: string; pid: number } | undefined> {
     const marker = await this.#context.layout.managed(name, uid);
     const running = await this.#context.supervisorOf(marker).inspect(name, marker);
@@ -276,7 +292,7 @@ export class VmActions {
     await layout.guard(vm.name);
     await switches?.forget(vm.name);
     const current = await layout.readLink(vm.name, 'current');
-    // The log names the runner of a receiver, but only one that this host has accepted may run.
+    // For an incoming migration the log names the runner, but only a runner that this host has accepted may run.
     const runner = incoming?.booted === undefined ? current : await layout.readLink(vm.name, 'old');
     const isWanted = runner !== undefined && runner === (incoming?.booted ?? current);
     if (current === undefined || !isWanted || !(await exists(`${runner}/bin/microvm-run`))) {
@@ -292,7 +308,7 @@ export class VmActions {
         await attachDeclared(this.#context, volumes.store, vm);
         await preparePlaces(layout, vm, marker);
         await volumes.attach(vm, linkOf);
-        return await this.#equip(action, runner, firings);
+        return await this.#prepareAndLaunch(action, runner, firings);
       } catch (error) {
         // No stop follows a start that has left no process.
         if ((await layout.managed(vm.name, vm.uid)).run === null) await unmountShares(this.#context, vm.name);
@@ -301,7 +317,7 @@ export class VmActions {
     }
     await transfers.receive(vm, incoming, async () => {
       const copies = await volumes.attachCopies(vm, incoming, linkOf);
-      await this.#equip(action, runner, firings);
+      await this.#prepareAndLaunch(action, runner, firings);
       const guest = runner === current ? undefined : await this.#guest(vm);
       if (guest !== undefined) await switches?.arrive(guest, current, vm.generation);
       return copies;
@@ -309,7 +325,11 @@ export class VmActions {
   }
 
   /** Gives a VM all that it needs beside its volumes, and launches it. */
-  async #equip(action: Extract<DriverAction, { type: 'start' }>, runner: string, firings: number): Promise<void> {
+  async #prepareAndLaunch(
+    action: Extract<DriverAction, { type: 'start' }>,
+    runner: string,
+    firings: number,
+  ): Promise<void> {
     const { vm, cdroms = [] } = action;
     await (await import('./start-io.ts')).prepareIo(this.#context, vm, runner);
     await attachSecrets(this.#context, vm);
@@ -336,20 +356,21 @@ export class VmActions {
     const { generation, fenced } = vm;
     const stopSeconds = vm.spec.stopTimeoutSeconds;
     const notified = vm.spec.readiness.type === 'notify';
-    await this.#begin(vm, runner, { restarts, generation, again, fenced, notified, stopSeconds }, firings);
+    await this.#startProcess(vm, runner, { restarts, generation, again, fenced, notified, stopSeconds }, firings);
   }
 
-  /** Starts the process. Where that comes to nothing, it changes nothing of what is known of the ends before. */
-  async #begin({ name, uid }: DriverVm, runner: string, cause: StartCause, firings: number): Promise<void> {
+  /** Starts the process. If the start fails, the marker keeps its earlier exit and restart history. */
+  async #startProcess({ name, uid }: DriverVm, runner: string, cause: StartCause, firings: number): Promise<void> {
     const { layout, supervisor, fence } = this.#context;
     const before = await layout.managed(name, uid);
-    // The gate would accept a later lease, but the VM may have gone to another host between the two.
+    // Refuse if the watchdog has fired since the request. The start's own lease check would accept a later lease, but
+    // the VM may have moved to another host between the two leases.
     if (cause.fenced && fence.firings !== firings) throw new DriverFailure(NO_LEASE, noLeaseText(name), true);
     try {
       await supervisor.start(name, runner, cause);
     } catch (error) {
       await layout.noteMarker(name, (marker) => withoutStart(marker, before));
-      // Whatever it says then, that is why.
+      // If the watchdog fired meanwhile, that is the real cause, whatever the error says.
       if (cause.fenced && (await fence.wentOffSince(firings))) {
         throw new DriverFailure(NO_LEASE, noLeaseText(name), true, error);
       }
@@ -419,7 +440,7 @@ export class VmActions {
   }
 }
 
-/** The resources as markers have them. */
+/** Returns the evaluated resources without the fields that markers do not store: taps, guest and places. */
 export function withoutTaps({
   taps: _,
   guest: _guest,

@@ -33,11 +33,11 @@ export const CHECKS = {
   ...COPY_CHECKS,
 };
 
-/** Time limit of an examination in ms. It leaves room within the 10 s of a request. */
+/** Time limit in ms for all checks. It leaves a margin within the 10 s limit of a request. */
 const LIMIT_MS = 7_000;
 const TEXT_MAX = 1000;
 
-/** The verdicts of each check. */
+/** The results of each check, by the check's id. */
 export type Verdicts = readonly (readonly [id: string, verdicts: readonly CheckResult[]])[];
 
 /** Checks that still run. A check that hangs on a dead disk must not start again, because each run would take a thread. */
@@ -76,7 +76,10 @@ export async function runChecks(
   return verdicts;
 }
 
-/** The worst verdict of each check, for a caller who may not see every VM. */
+/**
+ * Builds the report from the worst result of each check. A result that names a VM which `sees` rejects loses its
+ * message and its remedy.
+ */
 export function examinationOf(host: string, all: Verdicts, sees: (vm: string) => boolean = () => true): Examination {
   const findings = all.flatMap(([id, verdicts]): Finding[] => {
     const [worst, ...rest] = verdicts.toSorted((a, b) => STATUSES.indexOf(a.status) - STATUSES.indexOf(b.status));
@@ -85,7 +88,7 @@ export function examinationOf(host: string, all: Verdicts, sees: (vm: string) =>
     if (!vms.every(sees)) return [{ id, status, message: 'this concerns a VM that you may not see', remedy: '' }];
     const more = rest.filter((one) => one.status === 'bad' || one.status === 'warn').length;
     const text = message.slice(0, TEXT_MAX) + (more === 0 ? '' : ` (and ${more} more)`);
-    // Half of a command could do harm.
+    // Drop a remedy that is too long, because a truncated command could do harm.
     return [{ id, status, message: text, remedy: remedy.length > TEXT_MAX ? '' : remedy }];
   });
   return { host, atMs: Date.now(), findings };

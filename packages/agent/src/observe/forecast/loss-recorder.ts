@@ -1,6 +1,6 @@
 /**
- * Puts the forecast beside what happened when a host is lost. Every voter follows the loss, and the leader at its end
- * records it. So it does not matter who was leader before.
+ * When a host is lost, records how the forecast for that loss compares with what really happened to its VMs. Every
+ * voter tracks the loss, and whichever is the leader at the end records it, so a change of leader does not matter.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describeError } from '@n3x/core/base/errors';
@@ -19,7 +19,7 @@ const FRESH_MS = 60_000;
 /** In ms: the time until the first poll, within which a host often returns, and the time between two polls. */
 const FIRST_POLL_MS = 5_000;
 const POLL_MS = 1_000;
-/** Time in ms after the longest grace period at which the VMs are recorded as they are. */
+/** Time in ms, after the longest grace period, at which the VMs are recorded even if they have not settled. */
 const SETTLE_MS = 600_000;
 /** Time limit in ms for the record. */
 const RECORD_MS = 60_000;
@@ -42,7 +42,7 @@ export class LossRecorder {
     this.#end.signal.addEventListener('abort', unsubscribe);
   }
 
-  /** Gives up all losses. The other voters go on. */
+  /** Stops tracking all losses. The other voters continue. */
   stop(): void {
     this.#end.abort();
   }

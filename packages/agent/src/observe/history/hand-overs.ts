@@ -1,9 +1,10 @@
 /**
- * Moves the usage history of a VM to the host that now runs the VM, and deletes the archives of
- * deleted VMs and pools. It compares its files with the state, so it also catches up after it was away.
+ * Moves the archive (the file with the usage history) of a VM to its keeper: the VM's host, or else the host with its
+ * data. Also deletes the archives of deleted VMs and pools. It compares this host's files with the state, so it also
+ * catches up after downtime.
  *
- * A stream carries the file's name, padded with zeros, and then the archive. The receiver answers with one byte when its
- * disk has the data. Only then does the sender delete its file.
+ * A stream carries the file's name, padded with zeros, and then the archive. The receiver answers with one byte when
+ * its disk has the data. Only then does the sender delete its file.
  */
 import type { Duplex } from 'node:stream';
 import { type BackoffLimits, backoffDelay } from '@n3x/core/base/backoff';
@@ -19,9 +20,9 @@ import { type HistoryFiles, HOST_FILE, poolFile, vmFile } from './history-files.
 
 const NAME_BYTES = 256;
 const TAKEN = Uint8Array.of(1);
-/** Time limit in ms for one archive, and for the proof that the state is current. */
+/** Time limit in ms for transferring one archive, and for the read barrier. */
 const LIMIT_MS = 30_000;
-/** The last delay is also the time between two polls without a cause. */
+/** The first and the maximum retry delay in ms. The maximum is also the interval of routine polls. */
 const RETRIES: BackoffLimits = [1000, 600_000];
 
 /** What hand-overs need. */
@@ -71,7 +72,7 @@ export class HandOvers {
 
   start(): void {
     const unsubscribe = this.#parts.shell.subscribe({
-      changed: (changes) => changes.some((change) => this.#isCause(change)) && this.#pollSoon(),
+      changed: (changes) => changes.some((change) => this.#needsPoll(change)) && this.#pollSoon(),
       reset: () => this.#pollSoon(),
     });
     this.#end.signal.addEventListener('abort', unsubscribe);
@@ -107,8 +108,11 @@ export class HandOvers {
     void this.#watcher.observe();
   }
 
-  /** Whether a VM with an archive here is gone or has another keeper, or a host that may wait for archives is back. */
-  #isCause({ object, before }: ObjectChange): boolean {
+  /**
+   * Whether a change calls for a poll: a VM with an archive here was deleted or changed its keeper, or an unreachable
+   * host may be back after a failed hand-over.
+   */
+  #needsPoll({ object, before }: ObjectChange): boolean {
     if (before?.kind === 'host') return this.#failures > 0 && !before.reachable;
     if (before?.kind !== 'vm') return false;
     const was = keeperOf(before);
@@ -131,13 +135,17 @@ export class HandOvers {
     return new Map(found.filter(([, vm]) => vm === undefined || (keeperOf(vm) ?? hostId) !== hostId));
   }
 
+  /**
+   * Sends or deletes every archive that does not belong here. If any sending failed, it throws the first error at the
+   * end.
+   */
   async #settle(): Promise<void> {
     const { files, shell } = this.#parts;
     const { signal } = this.#end;
     const names = await files.names();
     this.#held = new Set(names);
     if (this.#strays(names).size === 0) return;
-    // A state that is behind lacks the newest VMs.
+    // Catch up first: a stale state lacks the newest VMs, whose archives would then be deleted.
     await shell.readBarrier({ timeoutMs: LIMIT_MS, signal });
     const failed = new Map<number, unknown>();
     for (const [name, vm] of this.#strays(names)) {
@@ -149,6 +157,7 @@ export class HandOvers {
     for (const error of failed.values()) throw error;
   }
 
+  /** Sends an archive to its keeper, and deletes the local file once the keeper confirms. */
   async #give(name: string, keeper: number): Promise<void> {
     const { files, open } = this.#parts;
     const { bytes } = await files.whole(name);

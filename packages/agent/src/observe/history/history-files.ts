@@ -1,6 +1,7 @@
 /**
- * The archives of a host: one file each, and the latest minutes in memory. Work on the disk runs one piece at a time, so
- * a disk that hangs keeps one thread, and nothing waits for it without a limit.
+ * Stores the archives of a host. An archive is the usage history of the host, a VM or a pool: one file each, with the
+ * latest minutes in memory. Disk operations run one at a time and have time limits, so a hanging disk blocks only one
+ * thread.
  */
 import { join } from 'node:path';
 import { describeError, N3xError } from '@n3x/core/base/errors';
@@ -13,7 +14,7 @@ import { namesIn, unlessMissing } from '../../base/files.ts';
 import { Slots } from '../../base/slots.ts';
 import { withDeadline } from '../../base/waiting.ts';
 
-/** Time limit in ms for a reader. It leaves room within the time that another host waits. */
+/** Time limit in ms for a read. It leaves a margin within the time that a requesting host waits. */
 const READ_MS = 2_500;
 /** Time limit in ms for other work on one file. */
 const WORK_MS = 20_000;
@@ -22,16 +23,16 @@ const WORK_MS = 20_000;
 export const HOST_FILE = 'host';
 /** The file name of a pool's archive. */
 export const poolFile = (name: string): string => `pool-${name}`;
-/** The file name of a VM's archive. The uid outlasts a rename, and a new VM has another. */
+/** The file name of a VM's archive. The uid survives a rename, and a new VM with the same name gets a different uid. */
 export const vmFile = (uid: string): string => `vm-${encodeURIComponent(uid)}`;
 
-/** An archive, and why parts of it are missing or will be. The texts continue the name of the host. */
+/** An archive, and why parts of it are or will be missing. Each problem is worded to follow the host's name. */
 export interface Reading {
   readonly archive: Archive;
   readonly problems: readonly string[];
 }
 
-/** Reads a file into `bytes`. What a short file lacks is a gap. */
+/** Reads a file into `bytes`. If the file is short, the rest is zeroed and reads as a gap in the history. */
 async function load(file: FileHandle | undefined, bytes: Uint8Array): Promise<Archive> {
   const read = await file?.read(bytes, 0, ARCHIVE_BYTES, 0);
   return new Archive(bytes.fill(0, read?.bytesRead ?? 0));
@@ -43,7 +44,7 @@ export class HistoryFiles {
   readonly #journal: Pick<JournalPort, 'log'>;
   readonly #disk = new Slots(1);
   readonly #unsaved = new Map<string, readonly Step[]>();
-  /** For the work that has the disk, so that a save makes no garbage. */
+  /** A buffer that all writes reuse, so that a save creates no garbage. Only one write runs at a time. */
   #scratch: Uint8Array | undefined;
   #failure: string | undefined;
 
@@ -70,7 +71,7 @@ export class HistoryFiles {
     }, limitMs);
   }
 
-  /** As much of an archive as there is. Never rejects. */
+  /** Reads an archive. If the disk fails, it returns only the unsaved minutes, with the problem. Never rejects. */
   async read(name: string): Promise<Reading> {
     const problems = this.#failure === undefined ? [] : [`cannot save its history: ${this.#failure}`];
     try {
@@ -121,7 +122,8 @@ export class HistoryFiles {
     if (minutes === undefined) return;
     const presentMs = startOf(Date.now(), MINUTE_MS);
     await this.#write(name, { minutes }, false);
-    // The present minute gets more samples, and a merge would keep only the fuller of its two parts.
+    // Keep the current minute buffered: it will get more samples, and a merge would keep only the fuller of its two
+    // parts.
     const rest = (this.#unsaved.get(name) ?? []).filter((step) => step.atMs === presentMs || !minutes.includes(step));
     if (rest.length === 0) this.#unsaved.delete(name);
     else this.#unsaved.set(name, rest);
@@ -140,7 +142,10 @@ export class HistoryFiles {
     if (isDurable) await file.datasync();
   }
 
-  /** Work that has not begun within the limit is dropped, so nothing piles up behind a call that hangs. */
+  /**
+   * Queues a disk operation, with a time limit. One that has not begun by then is dropped, so nothing piles up behind a
+   * call that hangs.
+   */
   async #onDisk<T>(work: () => Promise<T>, limitMs = WORK_MS): Promise<T> {
     const late = new AbortController();
     try {

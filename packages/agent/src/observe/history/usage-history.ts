@@ -1,4 +1,7 @@
-/** The usage history of a member. It runs beside the loop, and a failure of any part loses only history. */
+/**
+ * Records and serves the usage history of a member. It runs outside the member's main loop, so a failure loses only
+ * history.
+ */
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import { SAMPLES_PER_SAVE, untilSampleMs } from '@n3x/core/history/schedule';
@@ -14,7 +17,7 @@ import { type HandOverParts, HandOvers } from './hand-overs.ts';
 import { HistoryFiles, type Reading } from './history-files.ts';
 import { Sampler } from './sampler.ts';
 
-/** Time in ms that the end of n3xd waits for the disk. */
+/** Time in ms for which a stopping n3xd waits for the disk. */
 const STOP_MS = 3_000;
 
 /** What the history needs. */
@@ -29,7 +32,7 @@ export class UsageHistory {
   readonly #parts: HistoryParts;
   readonly #directory: string;
   readonly #files: HistoryFiles;
-  /** Not the meter of `top`, whose rates would otherwise begin at the last sample of the history. */
+  /** Separate from the meter of `top`, whose rates would otherwise begin at the history's last sample. */
   readonly #meter: UsageMeter;
   readonly #watcher: Watcher<never>;
   #samples = 0;
@@ -85,7 +88,7 @@ export class UsageHistory {
 
   /** Ends the measurements, and saves them. May be called twice. Never rejects. */
   stop(): Promise<void> {
-    this.#stopped ??= this.#briefly(() => {
+    this.#stopped ??= this.#withinStopLimit(() => {
       this.handOvers.stop();
       // A sample in progress may start the meter's shell again.
       void this.#watcher.stop().then(() => this.#meter.close());
@@ -98,10 +101,10 @@ export class UsageHistory {
   /** Stops, and deletes all history of this host. Never rejects. */
   async leave(): Promise<void> {
     await this.stop();
-    await this.#briefly(() => rm(this.#directory, { recursive: true, force: true }));
+    await this.#withinStopLimit(() => rm(this.#directory, { recursive: true, force: true }));
   }
 
-  /** Samples go on meanwhile. */
+  /** Saves the buffered samples, unless a save is already running. Sampling continues meanwhile. */
   async #save(): Promise<void> {
     if (this.#isSaving) return;
     this.#isSaving = true;
@@ -109,7 +112,7 @@ export class UsageHistory {
     this.#isSaving = false;
   }
 
-  async #briefly(work: () => Promise<void>): Promise<void> {
+  async #withinStopLimit(work: () => Promise<void>): Promise<void> {
     await withDeadline(work(), STOP_MS, 'the disk', () => undefined).catch((error: unknown) =>
       this.#parts.journal.log('warn', 'history.notSaved', {
         directory: this.#directory,

@@ -1,4 +1,4 @@
-/** Collects all metrics of a host when somebody asks. */
+/** Collects all Prometheus metrics of a host on each scrape. */
 
 import { join } from 'node:path';
 import type { JournalPort } from '@n3x/core/ports/journal';
@@ -15,7 +15,7 @@ import { PoolMeter } from './pool-meter.ts';
 import type { HostMetrics, Scope } from './scope.ts';
 import type { SpaceMeter } from './space-meter.ts';
 
-/** Answers that come together wake the event loop only once. */
+/** Number of `stat` calls per batch. Results that arrive together wake the event loop only once. */
 const STATS_AT_ONCE = 8;
 
 /** Bytes of the files in a directory. */
@@ -35,7 +35,7 @@ async function openFiles(): Promise<number> {
   return (await readdir('/proc/self/fd')).length - 1;
 }
 
-function processFigures(files: number | undefined): Families {
+function processMetrics(files: number | undefined): Families {
   const { user, system } = process.cpuUsage();
   return [
     ['process_cpu_seconds_total', (user + system) / 1e6],
@@ -74,7 +74,10 @@ export class Exporter implements HostMetrics {
   readonly #number: Measurement<number>;
   readonly #pools: PoolMeter;
   readonly #usage: Measurement<ReadonlyMap<string, VmSample>>;
-  /** The last result stands in while the forecast of a large cluster takes longer than a scrape. */
+  /**
+   * The number of uncovered hosts in the last forecast. It is reported while a new forecast of a large cluster takes
+   * longer than a scrape.
+   */
   #uncovered: number | undefined;
   #forecastAtMs = 0;
 
@@ -107,7 +110,7 @@ export class Exporter implements HostMetrics {
       scope.host ? this.#ofHost(host) : [],
       scope.host ? this.#ofCluster(host) : [],
       this.#ofVms(host, scope),
-      scope.host && scope.process ? this.#number.of('open files', openFiles).then(processFigures) : [],
+      scope.host && scope.process ? this.#number.of('open files', openFiles).then(processMetrics) : [],
     ]);
     return expose(host.name, chain(...parts));
   }

@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Histogram } from './histogram.ts';
 import { METRICS, type MetricName } from './table.ts';
 
-/** Time in ms after which a scrape gives the event loop back. */
+/** Time in ms after which a scrape yields to the event loop. */
 const SLICE_MS = 0.4;
 /** Characters between two polls of the clock. */
 const PIECE_LENGTH = 4096;

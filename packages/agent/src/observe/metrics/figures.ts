@@ -1,4 +1,4 @@
-/** Reads the figures of a member from its state and its meter. Nothing is kept between scrapes. */
+/** Reads the metrics of a member from its state and its meter. Nothing is kept between scrapes. */
 import { standbyView } from '@n3x/core/forecast/standby';
 import { replicaPlan } from '@n3x/core/machine/snapshot/replicas';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -28,7 +28,10 @@ export interface MeteredMember {
   readonly meter: LoopMeter;
 }
 
-/** Whether it speaks for the cluster. A leader without a quorum may have a successor already. */
+/**
+ * Whether this member is the leader and has a quorum, and so reports the cluster's metrics. A leader without a quorum
+ * may already have a successor.
+ */
 export function leads({ loop: { status } }: MeteredMember): boolean {
   return status.role === 'leader' && status.hasQuorum;
 }
@@ -37,7 +40,7 @@ function seriesOf(counts: Readonly<Record<string, number>>): Series[] {
   return Object.entries(counts).map(([label, value]) => [value, label]);
 }
 
-/** Counts that begin at 0, so that no series comes and goes. */
+/** Creates counters that start at 0 for every label, so that no series appears and disappears. */
 function tally(labels: readonly string[]) {
   const counts = Object.fromEntries(labels.map((label) => [label, 0]));
   const add = (label: string): void => {
@@ -46,7 +49,7 @@ function tally(labels: readonly string[]) {
   return { add, series: () => seriesOf(counts) };
 }
 
-/** The figures that every member has. `fenceWorks` is the result of the host's last trial of its watchdog. */
+/** Yields the metrics that every member has. `fenceWorks` is the result of the host's last test of its watchdog. */
 export function* hostFigures(member: MeteredMember, fenceWorks: boolean): Families {
   const { hostId, loop, meter } = member;
   const { status, lease, state } = loop;
@@ -85,7 +88,7 @@ function stateOf(host: Host): (typeof HOST_STATES)[number] {
   return host.cordonedSinceMs === undefined ? 'ready' : 'cordoned';
 }
 
-/** The figures of the leader. `wallMs` is the wall clock. */
+/** Yields the cluster-wide metrics, which only the leader reports. `wallMs` is the wall clock. */
 export function* clusterFigures({ hostId, loop, meter }: MeteredMember, wallMs: number): Families {
   const { state, raft } = loop;
   const hosts = [...state.hosts()];
@@ -118,7 +121,7 @@ export function* clusterFigures({ hostId, loop, meter }: MeteredMember, wallMs: 
   yield* vmCounts(state, wallMs);
 }
 
-/** All VMs. Each batch begins a new iteration, because a change of the state ends the old one. */
+/** Yields all VMs in batches. Each batch uses a new iterator, because a change of the state invalidates the old one. */
 function* batchesOf(state: ClusterState): Generator<Vm[]> {
   for (let from: string | undefined = ''; from !== undefined; ) {
     const batch: Vm[] = [];
@@ -146,18 +149,24 @@ function* vmCounts(state: ClusterState, wallMs: number): Families {
   yield ['n3x_vm_oldest_pending_seconds', (wallMs - oldestMs) / 1000];
 }
 
-/** A VM that has exited as its restart policy allows is not down. Without a quorum, the state misses a fenced VM. */
+/**
+ * The value of `n3x_vm_up`. Undefined for a VM that is not meant to run, including one that has exited as its restart
+ * policy allows. Fencing is read from the meter, because without a quorum the state does not show it.
+ */
 function upOf({ name, power, deleting, status: { phase }, overQuota }: Vm, meter: LoopMeter): number | undefined {
   if (power !== 'running' || deleting || (phase === 'stopped' && overQuota === undefined)) return undefined;
   return Number(phase === 'running' && !meter.isFenced(name));
 }
 
-/** Seconds without a copy. Undefined unless somebody has asked for regular ones. */
+/** Seconds without a new backup or replica. Undefined unless regular ones are configured. */
 function ageOf(copy: Copy | undefined): number | undefined {
   return copy?.asked && copy.asked.withoutMs / 1000;
 }
 
-/** The figures of this host's VMs, as far as `sees` allows. Without `usage`, only the figures for alerts remain. */
+/**
+ * Yields the metrics of those VMs of this host that `sees` accepts. Without `usage`, it yields only the metrics for
+ * alerts.
+ */
 export function* vmFigures(
   { hostId, loop, meter }: MeteredMember,
   sees: (vm: string) => boolean,

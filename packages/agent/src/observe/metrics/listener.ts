@@ -1,4 +1,7 @@
-/** The port for Prometheus. It serves `/metrics` and nothing else. docs/internals/decisions/metrics.md explains its token. */
+/**
+ * The HTTP listener for Prometheus. It serves `/metrics` and nothing else. docs/internals/decisions/metrics.md explains
+ * its token.
+ */
 import { hash, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type OutgoingHttpHeaders, type ServerResponse } from 'node:http';
@@ -10,25 +13,28 @@ import { readFile } from '../../base/disk.ts';
 import { refuseCrossSite } from '../../http/cross-site.ts';
 import { UnauthenticatedConnections } from '../../http/unauthenticated.ts';
 
-/** Each connection gets one answer. A new one replaces the oldest, so idle ones cannot lock Prometheus out. */
+/**
+ * Each connection gets one answer. At the limit, a new connection evicts an old one, so idle connections cannot lock
+ * Prometheus out.
+ */
 const CONNECTION_LIMITS = { connections: 32, timeMs: 30_000 };
 const HEADER_BYTES_MAX = 8192;
 const TOKEN = /^[\x21-\x7e]{16,512}$/;
 
-/** What the port needs from its host. */
+/** What the listener needs from its host. */
 export interface ListenerHost {
   readonly journal: Pick<JournalPort, 'log'>;
   text(): Promise<Buffer>;
   tokenFile(): string | null;
   /** Whether the cluster has users or keys. */
   hasUsers(): boolean;
-  /** Whether a DNS name in lower case is one of this host. */
+  /** Whether a DNS name, in lower case, belongs to this host. */
   hasName(name: string): boolean;
 }
 
 type Answer = readonly [status: number, body: string | Buffer, headers?: OutgoingHttpHeaders];
 
-/** The file is read for each request, so it may appear and change at any time. */
+/** Reads the token from its file. This happens for each request, so the file may appear or change at any time. */
 async function tokenIn(file: string): Promise<string> {
   const text = await readFile(file, 'utf8').catch((cause: unknown) => {
     throw new N3xError('N3X_CONFIG', `metrics.token_file: cannot read ${file}`, { cause });
@@ -55,7 +61,8 @@ async function refusalOf(host: ListenerHost, { headers, socket }: IncomingMessag
       challenge,
     ];
   }
-  // Prometheus may use any DNS name. But on loopback, a foreign name comes from a web page.
+  // Prometheus may use any DNS name, so the name is checked only on loopback. There, a foreign name means that a web
+  // page sent the request.
   if (!/^(?:127\.|::1$)/.test(plainAddress(socket.localAddress ?? '') ?? '')) return undefined;
   try {
     refuseCrossSite({ host: headers.host ?? '' }, host.hasName);
@@ -71,8 +78,8 @@ async function answerOf(host: ListenerHost, request: IncomingMessage): Promise<A
   return (await refusalOf(host, request)) ?? [200, await host.text(), { 'content-type': METRICS_MEDIA_TYPE }];
 }
 
-function send(response: ServerResponse, [status, said, headers]: Answer): void {
-  const body = typeof said === 'string' ? Buffer.from(`${said}\n`) : said;
+function send(response: ServerResponse, [status, content, headers]: Answer): void {
+  const body = typeof content === 'string' ? Buffer.from(`${content}\n`) : content;
   const always = { 'content-length': body.length, 'x-content-type-options': 'nosniff', connection: 'close' };
   response.writeHead(status, { 'content-type': 'text/plain; charset=utf-8', ...always, ...headers }).end(body);
 }

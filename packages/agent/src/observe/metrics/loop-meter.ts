@@ -17,12 +17,15 @@ const LOST_MS = 10_000;
 /** The parts of a loop that metrics read. */
 export type MeteredLoop = Pick<HostLoop, 'state' | 'status' | 'lease' | 'raft' | 'relayed'>;
 
-/** Times work that has rising numbers and ends in their order. */
+/** Times operations that have rising numbers and finish in that order, such as writes and log entries. */
 class OrderedWork {
   readonly durations = new Histogram();
   readonly #open: { readonly number: number; readonly atMs: number }[] = [];
 
-  /** A number that does not rise replaces the later work, as new entries replace the end of a log. */
+  /**
+   * Starts to time an operation. Open operations with the same or a higher number are dropped, as when new entries
+   * overwrite the end of a log.
+   */
   begin(number: number, atMs: number): void {
     while ((this.#open.at(-1)?.number ?? -1) >= number) this.#open.pop();
     if (this.#open.length < TIMED_MAX) this.#open.push({ number, atMs });
@@ -36,7 +39,10 @@ class OrderedWork {
   }
 }
 
-/** Times one heartbeat to a peer at a time. Only a new mark, which the answer repeats, identifies a heartbeat. */
+/**
+ * Times one heartbeat to a peer at a time. A heartbeat is identified by its mark (`sentAt`, or else `context`), which
+ * the answer repeats. So only a heartbeat with a new mark can be timed.
+ */
 class RoundTrips {
   readonly durations = new Histogram();
   #lastMark: string | number = '';
@@ -83,7 +89,7 @@ export class LoopMeter {
     this.#nowMs = nowMs;
   }
 
-  /** The same ports, with this meter in between. */
+  /** Wraps the ports, so that this meter sees their calls. */
   around<P extends Pick<Ports, 'storage' | 'transport' | 'driver'>>(ports: P): P {
     const { storage, transport, driver } = ports;
     const metered: Pick<Ports, 'storage' | 'transport' | 'driver'> = {
@@ -95,7 +101,7 @@ export class LoopMeter {
       },
       transport: {
         send: (to, sent) => {
-          if (sent.type === 'raft' && sent.message.type === 'MsgHeartbeat') this.#beating(to, sent.message);
+          if (sent.type === 'raft' && sent.message.type === 'MsgHeartbeat') this.#onHeartbeat(to, sent.message);
           transport.send(to, sent);
         },
         setPeers: (peers, dialling) => {
@@ -105,7 +111,7 @@ export class LoopMeter {
       },
       driver: {
         perform: (token, action) => {
-          this.#acting(token, action);
+          this.#onAction(token, action);
           driver.perform(token, action);
         },
         cancel: (token) => driver.cancel(token),
@@ -161,12 +167,12 @@ export class LoopMeter {
     if (last !== undefined) this.commits.begin(last.index, nowMs);
   }
 
-  #beating(to: number, heartbeat: MsgHeartbeat): void {
+  #onHeartbeat(to: number, heartbeat: MsgHeartbeat): void {
     if (!this.roundTrips.has(to)) this.roundTrips.set(to, new RoundTrips());
     this.roundTrips.get(to)?.sent(heartbeat, this.#nowMs());
   }
 
-  #acting(token: number, action: DriverAction): void {
+  #onAction(token: number, action: DriverAction): void {
     if (action.type === 'build') this.#building.set(token, this.#nowMs());
     else if (action.type === 'start' && action.again === true) {
       this.restarts.set(action.vm.uid, (this.restarts.get(action.vm.uid) ?? 0) + 1);

@@ -9,8 +9,8 @@ const MEASURE_MS = 3_000;
 type Log = Pick<JournalPort, 'log'>;
 
 /**
- * A measurement that may fail or hang, such as one of a pool on a dead disk. Its result is then undefined. It never runs
- * twice at the same time, so that it cannot take all the threads that the store needs.
+ * Runs measurements that may fail or hang, such as that of a pool on a dead disk. The result is then undefined. The
+ * same measurement never runs twice at once, so hanging calls cannot occupy all the threads that the store needs.
  */
 export class Measurement<T> {
   readonly #journal: Log;

@@ -1,16 +1,19 @@
-/** Keeps the port and the textfile as the configuration says. */
+/**
+ * Opens and closes the outlets of the metrics, the Prometheus listener and the textfile for node_exporter, to match the
+ * configuration.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import type { MetricsConfig } from '../../config/config.ts';
 import { type ListenerHost, listen } from './listener.ts';
 import { EVERYTHING, type HostMetrics } from './scope.ts';
 import { keepTextfile } from './textfile.ts';
 
-/** Time in ms for which the port repeats an answer. That limits the work that its readers can cause. */
+/** Time in ms for which the listener caches an answer. That limits the work that its readers can cause. */
 const FRESH_MS = 500;
 
 type Wanted = Omit<MetricsConfig, 'vmUsage' | 'history'>;
 
-/** The ways in which metrics leave a host, other than its API. */
+/** The listener and the textfile of one host. */
 export class MetricsOutlets {
   readonly #exporter: Pick<HostMetrics, 'text'>;
   readonly #host: ListenerHost;
@@ -57,7 +60,7 @@ export class MetricsOutlets {
     this.#file = path === null ? undefined : { path, close: keepTextfile(path, text, this.#host.journal) };
   }
 
-  /** Closes first, because the new address may have the same port. */
+  /** Moves the listener to a new address. It closes the old one first, because both may use the same port. */
   async #moveTo(at: Wanted['listen']): Promise<void> {
     this.#port?.close();
     this.#port = undefined;

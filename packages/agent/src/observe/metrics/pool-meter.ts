@@ -6,7 +6,10 @@ import type { Pool } from '../../drivers/storage/pools/pool.ts';
 import { poolDriver } from '../../drivers/storage/volumes/pool-types.ts';
 import { Measurement } from './measurement.ts';
 
-/** Asks the driver of each pool. The directory of a pool on LVM, ZFS or Ceph is on another disk than its images. */
+/**
+ * Asks the driver of each pool for its space. The pool's directory would not do: on LVM, ZFS or Ceph it is on a
+ * different disk from the images.
+ */
 export class PoolMeter {
   readonly #exec: Exec;
   readonly #measurement: Measurement<PoolUsage>;
@@ -16,7 +19,7 @@ export class PoolMeter {
     this.#measurement = new Measurement(journal);
   }
 
-  /** Leaves out a pool that fails or hangs. */
+  /** Returns the size and free space of each pool, and omits a pool that fails or hangs. */
   async measure(pools: readonly Pool[]): Promise<PoolUsage[]> {
     const rooms = pools.map((pool) =>
       this.#measurement.of(`pool ${pool.name}`, async () => {

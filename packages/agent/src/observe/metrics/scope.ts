@@ -1,8 +1,11 @@
-/** The metrics from their readers' point of view. */
+/**
+ * The interface through which the API and the outlets read a host's metrics, and the scope that limits what a reader
+ * sees.
+ */
 
 /** The part of the metrics that a reader gets. */
 export interface Scope {
-  /** Whether it gets the figures of the host and the cluster. */
+  /** Whether the reader gets the metrics of the host and the cluster. */
   readonly host: boolean;
   /** Whether these include `process_*`. */
   readonly process: boolean;

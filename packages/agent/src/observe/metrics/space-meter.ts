@@ -15,7 +15,7 @@ import { Measurement } from './measurement.ts';
 
 const POLL_MS = 60_000;
 
-/** What the meter needs. Only tests have another `root` than `/`, and another `measure`. */
+/** What the meter needs. Only tests set `root` and `measure`. */
 export interface SpaceMeterOptions {
   readonly config: SpaceConfig;
   readonly journal: Pick<JournalPort, 'log'>;
@@ -39,7 +39,10 @@ export class SpaceMeter {
     return this.#shortages.length === 0 ? {} : { shortages: this.#shortages };
   }
 
-  /** Leaves out a place that fails or hangs. */
+  /**
+   * Measures the file systems of the places that a host needs (store, boot, data and state), and omits a place that
+   * fails or hangs.
+   */
   async measure(): Promise<FileSystemSpace[]> {
     const { config, root = '/', measure = measureSpace } = this.#options;
     const found = (await spacePaths(config, root)).map(([place, path]) =>
@@ -57,7 +60,7 @@ export class SpaceMeter {
     return this.facts;
   }
 
-  /** Polls until `signal` ends that. `onChange` tells of new {@link facts}. */
+  /** Polls until `signal` fires. Calls `onChange` when the {@link facts} change. */
   watch(signal: AbortSignal, onChange: () => void): void {
     const watcher = new Watcher({
       inspect: () => this.poll(),

@@ -9,7 +9,10 @@ import { rm } from '../../base/disk.ts';
 /** Time in ms between two versions of the file. */
 const EVERY_MS = 15_000;
 
-/** Starts to write the file. The result stops that and removes the file, because old figures would look current. */
+/**
+ * Rewrites the file periodically. The returned function stops that and removes the file, because stale values would
+ * look current.
+ */
 export function keepTextfile(
   path: string,
   text: () => Promise<Buffer>,

@@ -2,7 +2,7 @@
 import { hostname } from 'node:os';
 import { stripVTControlCharacters } from 'node:util';
 import type { Examination } from '@n3x/core/api/doctor-routes';
-import { allowedFields, LEFT_OUT, mapTexts } from '@n3x/core/api/support-fields';
+import { allowedFields, LEFT_OUT, mapStrings } from '@n3x/core/api/support-fields';
 import { CONSOLES_MAX, type SupportPart } from '@n3x/core/api/support-routes';
 import { describeError } from '@n3x/core/base/errors';
 import { Redactor } from '@n3x/core/base/redaction';
@@ -61,7 +61,10 @@ async function learnSecrets(redactor: Redactor, { subject, daemon, values }: Col
   await addHostSecrets(redactor, subject, values);
 }
 
-/** The logs of VMs. Without the cluster's state, nobody knows the secrets in them. */
+/**
+ * Returns the sources for the build logs of failed VMs and the requested console logs. None without the cluster's
+ * state, because the secrets to redact are then unknown.
+ */
 function vmSources(
   { subject: { running }, logs, sees }: Collection,
   layout: Layout,
@@ -92,7 +95,10 @@ function vmSources(
   ];
 }
 
-/** Cuts the lines about a VM or a rollout off if its spec is unknown, because the secrets in that are unknown too. */
+/**
+ * Truncates the log lines about a VM or rollout whose spec is unknown or hidden from the caller. The secrets in such a
+ * spec are unknown too, so they could not be redacted.
+ */
 function withoutUnknown(log: string, { subject, sees }: Collection): string {
   const state = subject.running?.state;
   return log.replaceAll(/^.*?[ "](vm|rollout)(?:":"?|=)([\w.-]+).*/gm, (line, kind: string, name: string) => {
@@ -103,10 +109,10 @@ function withoutUnknown(log: string, { subject, sees }: Collection): string {
   });
 }
 
-async function cleaned(content: unknown, redactor: Redactor): Promise<unknown> {
-  if (typeof content !== 'string') return mapTexts(content, (text) => redactor.clean(text));
+async function redacted(content: unknown, redactor: Redactor): Promise<unknown> {
+  if (typeof content !== 'string') return mapStrings(content, (text) => redactor.clean(text));
   let result = '';
-  // Colours could split a secret.
+  // Strip colour codes first, because one could split a secret.
   await inSlices(stripVTControlCharacters(content).match(/[\s\S]{1,8192}[^\n]*\n?/g) ?? [], (lines) => {
     result += redactor.clean(lines);
   });
@@ -142,7 +148,7 @@ export async function collectPart(collection: Collection): Promise<SupportPart> 
   const reading = sources.map(async ([name, read, vm]) => {
     const content = await attempt(vm === undefined ? name : `${name} of ${vm}`, read);
     const isSafe = (await learning) === true || !name.endsWith('.log');
-    return content === undefined || !isSafe ? [] : [{ name, vm, content: await cleaned(content, redactor) }];
+    return content === undefined || !isSafe ? [] : [{ name, vm, content: await redacted(content, redactor) }];
   });
   await learning;
   const state = subject.running?.state;

@@ -2,7 +2,7 @@
 
 import { dirname, join, resolve } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { addEnvironment, allowedFields, mapTexts } from '@n3x/core/api/support-fields';
+import { addEnvironment, allowedFields, mapStrings } from '@n3x/core/api/support-fields';
 import { N3xError } from '@n3x/core/base/errors';
 import type { Redactor } from '@n3x/core/base/redaction';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -61,7 +61,10 @@ function shownObjects(state: ClusterState): unknown[] {
   return [...state.objects()].filter(({ kind }) => kind !== 'request');
 }
 
-/** Adds users' texts, also of past revisions, and the values of the secrets that this host can open. */
+/**
+ * Adds the free text that users have put into the cluster's objects, including past revisions, and the values of the
+ * secrets that this host can open.
+ */
 export async function addClusterSecrets(
   redactor: Redactor,
   state: ClusterState,
@@ -81,7 +84,7 @@ export async function addClusterSecrets(
 export async function exposedIn(state: ClusterState, redactor: Redactor): Promise<string[]> {
   const exposed = new Set<string>();
   await inSlices(shownObjects(state), (object) =>
-    mapTexts(allowedFields(object), (text) => {
+    mapStrings(allowedFields(object), (text) => {
       for (const { start, end } of redactor.places(text)) exposed.add(text.slice(start, end));
       return text;
     }),

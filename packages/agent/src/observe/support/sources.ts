@@ -11,7 +11,7 @@ import { type Subject, textOf } from '../doctor/survey/subject.ts';
 const JOURNAL_BYTES = 2 * 1_048_576;
 const PROCESSES_MAX = 4096;
 
-/** Drops the first line of a text that was cut, because the end of a secret cannot be recognised. */
+/** Drops the partial first line of a truncated text, because the tail of a secret there could not be recognised. */
 function fromWholeLine(text: string): string {
   return text.replace(/^[^\n]*/, '[earlier lines are left out]');
 }
@@ -75,7 +75,7 @@ export async function processes({ root }: Subject): Promise<string> {
   return `${lines.join('\n')}\n`;
 }
 
-/** Versions of n3x and of the programs below it. */
+/** Versions of n3x and of the software that it runs on. */
 export async function versions({ exec, config, root }: Subject): Promise<Record<string, string>> {
   const of = async (program: string) =>
     (await exec([program, '--version'], { timeoutMs: 5_000 })).stdout.split('\n')[0] || 'missing';

@@ -10,7 +10,7 @@ export class ActionSpans {
   readonly #sink: SpanSink;
   readonly #vms: VmTraces;
   readonly #running = { driverDone: new Map<number, Span>(), volumeDone: new Map<number, Span>() };
-  /** The spans `ready`, by VM. */
+  /** The open `ready` spans, which last from a VM's start until it is ready, by the VM's name. */
   readonly #booting = new Map<string, Span>();
   #observed: readonly ObservedVm[] = [];
 
@@ -38,7 +38,7 @@ export class ActionSpans {
     if (span.name !== 'start' || !outcome.ok) return;
     const ids = { spanId: newSpanId(), parentSpanId: span.parentSpanId ?? span.spanId };
     this.#booting.set(String(span.attributes['n3x.vm']), { ...span, ...ids, name: 'ready', startMs: endMs });
-    // The driver has shown the effect of the start before its end.
+    // The driver reports the effect of a start before the start ends, so check the last observation now.
     this.observed(this.#observed);
   }
 

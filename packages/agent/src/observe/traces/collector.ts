@@ -1,4 +1,7 @@
-/** One request to the collector. The files are read each time, so a token may arrive late or change. */
+/**
+ * Sends one HTTP request to the OpenTelemetry collector. The files with its headers and CA are read each time, so a
+ * token may appear late or change.
+ */
 
 import { type IncomingMessage, request as plainRequest } from 'node:http';
 import { stat } from '../../base/disk.ts';

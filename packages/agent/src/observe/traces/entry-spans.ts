@@ -1,4 +1,7 @@
-/** The spans of a log entry on one host. A write only notes its times, so no entry is decoded twice. */
+/**
+ * Creates the spans of a log entry on one host. A write only records its times, and the spans are made when the entry
+ * is applied, so no entry is decoded twice.
+ */
 import type { StorageWrite } from '@n3x/core/ports/storage';
 import type { TracedEntry } from '@n3x/core/ports/trace';
 import { childOf, type SpanContext, type SpanSink } from './span.ts';
@@ -13,7 +16,7 @@ export interface LogWrite {
   readonly last: number;
   readonly startMs: number;
   endMs?: number;
-  /** Traces that wait for its end. A majority of other hosts may commit an entry first. */
+  /** Traces whose `sync` span waits for this write to end. A majority of other hosts may commit an entry first. */
   readonly waiting: SpanContext[];
 }
 

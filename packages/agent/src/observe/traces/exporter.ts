@@ -53,7 +53,7 @@ export class Exporter implements SpanSink {
     return this.#config;
   }
 
-  /** The waiting spans go to the new collector. */
+  /** Switches to a new configuration. Queued spans are sent to the new collector. */
   reconfigure(config: TraceConfig): void {
     this.#config = config;
     this.#pauseMs = 0;
@@ -70,7 +70,7 @@ export class Exporter implements SpanSink {
     if (length === 1 || length === this.#limits.batch) this.#schedule();
   }
 
-  /** Sends the rest, for a short time. */
+  /** Sends the queued spans for up to `closeMs`, and drops the rest. */
   async close(): Promise<void> {
     this.#closed = true;
     clearTimeout(this.#timer);
@@ -134,7 +134,10 @@ export class Exporter implements SpanSink {
     journal.log('warn', 'trace.exportFailed', { endpoint: this.#config.endpoint, message, dropped: counts.dropped });
   }
 
-  /** Tracks steps of the wall clock. That clock has only whole ms, so smaller differences mean nothing. */
+  /**
+   * Returns the wall-clock time at which `performance.now()` was 0, and follows jumps of the wall clock. That clock has
+   * only whole ms, so differences of up to 2 ms are ignored.
+   */
   #origin(): number {
     const measured = Date.now() - performance.now();
     if (Math.abs(measured - this.#originMs) > 2) this.#originMs = measured;

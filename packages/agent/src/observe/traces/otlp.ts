@@ -1,4 +1,7 @@
-/** The JSON encoding of OTLP. Ids are in hex, enums are numbers, and integers of 64 bits are text. */
+/**
+ * The JSON encoding of OTLP, the OpenTelemetry protocol. Ids are in hex, enums are numbers, and 64-bit integers are
+ * strings.
+ */
 
 import { parseJson } from '@n3x/core/base/json';
 import { z } from 'zod';

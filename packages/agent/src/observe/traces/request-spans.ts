@@ -35,7 +35,7 @@ export class RequestSpans {
     this.#sink = sink;
   }
 
-  /** A request that arrived at `startMs` has a known caller. */
+  /** Starts to track a request that arrived at `startMs`. Call it once the caller is known. */
   begin(answer: ServerResponse, route: Route, principal: string, startMs: number): void {
     if (route.answer.type !== 'json' || route === ROUTES.renewLock || answer.destroyed) return;
     const share = route.changes ? this.#sink.config.sampleChanges : this.#sink.config.sampleReads;
@@ -48,7 +48,7 @@ export class RequestSpans {
     answer.once('close', () => this.#end(answer, attempt));
   }
 
-  /** The request's command will have this id in the log. */
+  /** Moves the request to the trace derived from `requestId`, the id that its command will have in the log. */
   identify(answer: ServerResponse, requestId: string): void {
     const attempt = this.#byAnswer.get(answer);
     if (attempt === undefined || answer.headersSent) return;
@@ -58,13 +58,13 @@ export class RequestSpans {
     this.#join(answer, attempt, rootOf(attempt.key, this.#sink.config.sampleChanges));
   }
 
-  /** The answer is an error. */
+  /** Records the error code of the answer. */
   failed(answer: ServerResponse, code: string): void {
     const attempt = this.#byAnswer.get(answer);
     if (attempt !== undefined) attempt.code = code;
   }
 
-  /** The loop has got the command, or has passed it to a leader. */
+  /** Records when the loop received the command (`askedMs`), or passed it to a leader (`proposedMs`). */
   reached(requestId: string, step: 'askedMs' | 'proposedMs'): void {
     const attempt = this.#byKey.get(keyOf(requestId));
     if (attempt !== undefined) attempt[step] = performance.now();
@@ -95,8 +95,8 @@ export class RequestSpans {
     const { root, route, startMs, askedMs, index, code, links } = attempt;
     if (root === undefined) return;
     const endMs = performance.now();
-    // Only one attempt may have the id that the other hosts name as their parent. A retry on a host that lags
-    // behind sees the entry take effect too.
+    // Only one attempt may use the root's span id, which the other hosts name as their parent: the attempt whose host
+    // proposed the entry. Seeing the entry take effect is not enough, because a retry on a lagging host sees that too.
     const own = attempt.isOwn === true ? root : { traceId: root.traceId, spanId: newSpanId() };
     const status = answer.headersSent ? answer.statusCode : undefined;
     // By OpenTelemetry's conventions, a client's mistake is no error of the server's span.

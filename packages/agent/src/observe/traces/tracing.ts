@@ -52,7 +52,7 @@ export class Tracing {
     );
   }
 
-  /** The ports for a new loop. They pass everything on, and tell the tracer. */
+  /** Wraps the ports for a new loop, so that they report their calls to the tracer. */
   watch({ storage, driver, volumes }: Watched): Watched {
     this.#tracer = this.#tracer?.successor();
     return {

@@ -1,13 +1,13 @@
 /**
- * The traces of VMs. A new generation, a move or a failover begins one, and it ends when the VM has settled. Every host
- * finds these points in the log, and only the leader sends the root.
+ * Tracks the traces of VMs. A new generation, a move or a failover starts a trace, which ends when the VM has settled.
+ * Every host derives these points from the log, and only the leader sends the root span.
  */
 
 import type { ObjectChange } from '@n3x/core/model/object';
 import { isHalted, type Vm } from '@n3x/core/model/vm/vm';
 import { childOf, rootOf, type SpanContext, type SpanSink } from './span.ts';
 
-/** Maximum number of open traces. The oldest ones make room, since a VM may be pending for ever. */
+/** Maximum number of open traces. Beyond it the oldest is ended, since a VM may be pending for ever. */
 const OPEN_MAX = 4096;
 
 interface VmTrace {
@@ -20,16 +20,18 @@ interface VmTrace {
   unassignedMs: number;
 }
 
-function requested(before: Vm, vm: Vm): string {
+/** Names the operation that caused a new generation of a VM. */
+function operationOf(before: Vm, vm: Vm): string {
   if (vm.deleting) return 'delete';
   if (vm.revision?.generation === vm.generation && vm.revision.restores !== undefined) return 'rollback';
   if (vm.power !== before.power) return vm.power === 'running' ? 'start' : 'stop';
   return vm.restarts === before.restarts ? 'update' : 'restart';
 }
 
+/** The cause of the trace that a change of a VM starts. Undefined if it starts none. */
 function causeOf(before: Vm | undefined, vm: Vm): string | undefined {
   if (before === undefined) return 'create';
-  if (vm.generation !== before.generation) return requested(before, vm);
+  if (vm.generation !== before.generation) return operationOf(before, vm);
   if (before.moving !== undefined) return undefined;
   if (vm.moving !== undefined) return 'move';
   return before.assignment !== null && vm.assignment === null && vm.power === 'running' ? 'failover' : undefined;
@@ -95,7 +97,7 @@ export class VmTraces {
     return root;
   }
 
-  /** A snapshot may have skipped the end of any trace. */
+  /** Drops all open traces. Call it for a Raft snapshot, which may have skipped the end of any trace. */
   clear(): void {
     this.#open.clear();
   }

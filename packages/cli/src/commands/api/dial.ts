@@ -13,6 +13,10 @@ import type { Terminal } from '../../terminal/terminal.ts';
 const CONNECT_MS = 10_000;
 const STREAMS_MAX = 256;
 
+/**
+ * Tries each local socket in turn, and returns the first connection or the error for the user. `start` replaces the
+ * beginning of the error message.
+ */
 async function open(dialer: SocketDialer, start?: string): Promise<Duplex | ConnectionError> {
   for (let tried = 1; ; tried++) {
     try {
@@ -25,9 +29,10 @@ async function open(dialer: SocketDialer, start?: string): Promise<Duplex | Conn
   }
 }
 
-async function carry(dialer: SocketDialer, stream: ServerHttp2Stream): Promise<void> {
+/** Pipes an HTTP/2 stream to a new connection with the local socket. Responds with 502 if there is no connection. */
+async function proxyStream(dialer: SocketDialer, stream: ServerHttp2Stream): Promise<void> {
   stream.on('error', () => stream.destroy());
-  // The other n3xctl begins the sentence.
+  // Use an empty prefix: the n3xctl at the other end adds the beginning of the error message.
   const socket = await open(dialer, '');
   const isGone = stream.destroyed || stream.closed;
   if (socket instanceof ConnectionError) {
@@ -42,10 +47,11 @@ async function carry(dialer: SocketDialer, stream: ServerHttp2Stream): Promise<v
   }
 }
 
+/** Serves HTTP/2 on standard input and output, with one socket connection per stream, until the session ends. */
 function multiplex(dialer: SocketDialer, { stdin, stdout }: Terminal): Promise<void> {
   return new Promise((resolve, reject) => {
     const server = createServer({ settings: { initialWindowSize: WINDOW_BYTES, maxConcurrentStreams: STREAMS_MAX } });
-    server.on('stream', (stream: ServerHttp2Stream) => void carry(dialer, stream).catch(reject));
+    server.on('stream', (stream: ServerHttp2Stream) => void proxyStream(dialer, stream).catch(reject));
     server.once('session', (session) => {
       session.setLocalWindowSize(WINDOW_BYTES);
       session.once('close', resolve);
@@ -56,7 +62,10 @@ function multiplex(dialer: SocketDialer, { stdin, stdout }: Terminal): Promise<v
   });
 }
 
-/** It uses only local sockets, so that a context on the host cannot lead the caller to another cluster. */
+/**
+ * Connects standard input and output to n3xd. It uses only local sockets, so that a context on the host cannot lead the
+ * caller to another cluster.
+ */
 export async function dial(
   { terminal, options }: Context,
   _args: readonly string[],

@@ -1,4 +1,7 @@
-/** `api METHOD PATH [BODY]`: like curl, but the key stays out of the command line. */
+/**
+ * `api METHOD PATH [BODY]`: sends one request to the HTTP API, like curl, but keeps the API key out of the command
+ * line.
+ */
 import { once } from 'node:events';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { verbsOf } from '../../verbs/verb.ts';
 
-/** Adds `api`, which is a verb and has another one below it. */
+/** Adds the command `api` and its subcommand `api dial`. */
 export function addApi(program: Command, terminal: Terminal): void {
   const add = verbsOf(program, terminal);
   const api = add({

@@ -1,4 +1,4 @@
-/** `audit` */
+/** `audit`: prints or follows the audit log. */
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import type { AuditLine } from '@n3x/core/model/user/audit';
@@ -11,12 +11,12 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import type { QueryValues } from '../../sdk/operations/operations.ts';
 import { parseSince } from '../../sdk/requests/duration.ts';
 import { parseWholeNumber } from '../../sdk/requests/number.ts';
-import { parseHarmless } from '../../sdk/texts/audit-lines.ts';
+import { parseSanitised } from '../../sdk/texts/audit-lines.ts';
 
-/** How many lines are shown without `--lines`, and at most. */
+/** The default and the maximum for `--lines`. */
 const LINES = 100;
 const LINES_MAX = 5_000;
-/** Time limit in ms between two signs of life. */
+/** Time limit in ms between two lines of the stream, including keep-alives. */
 const SILENCE_MS = 25_000;
 
 /** Flags of `audit`. */
@@ -38,13 +38,13 @@ function queryOf(context: Context, { since, until, lines, ...filter }: AuditOpti
   const sinceMs = since === undefined ? 0 : time('--since', since);
   const untilMs = until === undefined ? undefined : time('--until', until);
   if (untilMs !== undefined && untilMs < sinceMs) throw new UsageError('--until is before --since: swap them');
-  const most = since === undefined ? LINES : LINES_MAX;
+  const defaultLimit = since === undefined ? LINES : LINES_MAX;
   return {
     ...filter,
     ...(context.options.project === undefined ? {} : { project: context.project }),
     ...(untilMs === undefined ? {} : { untilMs }),
     sinceMs,
-    limit: lines === undefined ? most : parseWholeNumber('--lines', lines, 0, LINES_MAX),
+    limit: lines === undefined ? defaultLimit : parseWholeNumber('--lines', lines, 0, LINES_MAX),
   };
 }
 
@@ -54,7 +54,7 @@ async function print(context: Context, texts: AsyncIterable<string>, isFollowed:
   const warnings: { host: string; message: string }[] = [];
   let more = false;
   for await (const text of texts) {
-    const line = parseHarmless<RouteResult<'getAudit'>>(text);
+    const line = parseSanitised<RouteResult<'getAudit'>>(text);
     if (line.type === 'alive') continue;
     if (line.type === 'more') more = true;
     else if (line.type === 'warning') {
@@ -67,7 +67,6 @@ async function print(context: Context, texts: AsyncIterable<string>, isFollowed:
   else if (more && !context.quiet) context.note('note: there are earlier lines: use --lines or --until');
 }
 
-/** `audit` */
 export async function list(context: Context, _args: readonly string[], options: AuditOptions): Promise<void> {
   const query = queryOf(context, options);
   const { interrupted } = context.terminal;
@@ -80,7 +79,8 @@ export async function list(context: Context, _args: readonly string[], options: 
     if (limit?.signal.aborted === true) {
       throw new CommandFailure(ERROR_CODES.timeout, `stopped reading after ${context.options.timeout} (--timeout)`);
     }
-    // n3xd cuts the stream of a caller who has lost the right. Another request gets the reason.
+    // n3xd cuts the stream when the caller loses permission. Send another request, which then fails with the real
+    // reason.
     if (error instanceof ConnectionError && error.connected && !signal.aborted) {
       const { follow: _, ...filter } = query;
       (await context.client.stream('getLocalAudit', { query: { ...filter, limit: 0 }, signal })).body.destroy();

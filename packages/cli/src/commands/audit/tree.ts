@@ -6,7 +6,7 @@ import type { Terminal } from '../../terminal/terminal.ts';
 import { unknownCommand } from '../../verbs/unknown-command.ts';
 import { verbsOf } from '../../verbs/verb.ts';
 
-/** Adds the noun, which is also a verb. */
+/** Adds the command `audit` and its subcommand `audit verify`. */
 export function addAudit(program: Command, terminal: Terminal): void {
   const audit = verbsOf(
     program,

@@ -1,11 +1,11 @@
-/** `audit verify` */
+/** `audit verify`: checks that no host has altered its audit log, and prints the result for each host. */
 import type { AuditVerdict } from '@n3x/core/api/audit-routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import { type Column, renderTable } from '../../output/table.ts';
 import { ConnectionError } from '../../sdk/errors/connection-error.ts';
-import { gapText, parseHarmless } from '../../sdk/texts/audit-lines.ts';
+import { gapText, parseSanitised } from '../../sdk/texts/audit-lines.ts';
 
 const isReached = ({ unreached }: AuditVerdict): boolean => unreached === undefined;
 
@@ -27,12 +27,12 @@ function remarks({ host, gaps, problems, unreached }: AuditVerdict): string[] {
   ];
 }
 
-/** `audit verify` */
+/** Throws if a log has problems, or if a host could not be checked. */
 export async function verify(context: Context): Promise<void> {
   // A pinned call gets all the time in one attempt, which a large log needs.
   const limits = { deadline: context.deadline(WAIT_TIMEOUT_MS), pinned: true, signal: context.terminal.interrupted };
   const given = await context.call('verifyAudit', limits);
-  const answer = parseHarmless<typeof given>(JSON.stringify(given));
+  const answer = parseSanitised<typeof given>(JSON.stringify(given));
   const { hosts } = answer;
   const failed = hosts.filter(({ problems }) => problems.length > 0).map(({ host }) => host);
   const unreached = hosts.filter((one) => !isReached(one)).map(({ host }) => host);

@@ -1,4 +1,4 @@
-/** `backup files`, and how a path in a backup or a snapshot is looked up. */
+/** `backup files` lists the files in a backup or a snapshot. `backup get` shares its lookup of a path. */
 import type { BackupFiles, GuestFile } from '@n3x/core/api/backup-content-routes';
 import type { RouteQueryInput } from '@n3x/core/api/routes';
 import type { Context } from '../../invocation/context.ts';
@@ -10,7 +10,10 @@ import { formatBytes } from '../../sdk/texts/memory.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { startProgress } from '../../terminal/progress.ts';
 
-/** Default time limit in ms until an answer begins. The host may have to build and emulate its reader. */
+/**
+ * Default time limit in ms until an answer begins. The host may first have to build the reader of backups, and run it
+ * under emulation.
+ */
 export const OPEN_MS = 600_000;
 
 /** Flags of the verbs for single files. */
@@ -30,14 +33,17 @@ const COLUMNS: Column<GuestFile>[] = [
   { head: 'NAME', cell: fileName },
 ];
 
-/** The query for the arguments `BACKUP PATH`. */
-export function placeOf(context: Context, [given = '', path = '/']: readonly string[], flags: FileFlags) {
+/** Builds the query for the arguments `BACKUP PATH`. `BACKUP` is the id of a backup or the name of a VM. */
+export function fileQueryOf(context: Context, [given = '', path = '/']: readonly string[], flags: FileFlags) {
   const { target, snapshot, filesystem } = flags;
   const isId = snapshot === undefined && /^[0-9a-f]{8,}$/.test(given);
   return { backup: isId ? given : vmNameIn(context.project, given), target, snapshot, filesystem, path };
 }
 
-/** Asks one host, which keeps the backup open for the next request. */
+/**
+ * Looks up a path in a backup or snapshot, while showing progress. The call is pinned to one host, which keeps the
+ * backup open for the next request.
+ */
 export function lookUp(context: Context, query: RouteQueryInput<'listBackupFiles'>): Promise<BackupFiles> {
   const progress = startProgress(context.terminal.stderr, context.hidesProgress);
   progress.update(`reading the ${query.snapshot === undefined ? 'backup' : 'snapshot'}`);
@@ -48,7 +54,7 @@ export function lookUp(context: Context, query: RouteQueryInput<'listBackupFiles
 
 /** `backup files BACKUP [PATH]`. */
 export async function files(context: Context, args: readonly string[], flags: FileFlags): Promise<void> {
-  const place = placeOf(context, args, flags);
+  const place = fileQueryOf(context, args, flags);
   const list = await lookUp(context, place);
   for (let page = list; page.files.length > 0 && list.files.length < list.total; ) {
     page = await lookUp(context, { ...place, ...list.source, offset: list.files.length });

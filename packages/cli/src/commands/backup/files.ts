@@ -1,4 +1,4 @@
-/** `vm export` and `vm import`. The host checks the content of a file, so these only carry it. */
+/** `vm export` and `vm import`. These commands only transfer the file. The host checks its content. */
 
 import { once } from 'node:events';
 import { createReadStream } from 'node:fs';
@@ -28,8 +28,8 @@ import { waitForJob } from './jobs.ts';
 /** Time limit in ms for cancelling a job. */
 const CANCEL_MS = 3_000;
 
-/** Runs the transfer of a job. If that fails here, it cancels the job, which would otherwise wait for a minute. */
-async function carrying<T>(context: Context, job: JobView, transfer: () => Promise<T>): Promise<T> {
+/** Runs `transfer` for a job. If it fails, cancels the job, which would otherwise wait for a minute. */
+async function transferOrCancel<T>(context: Context, job: JobView, transfer: () => Promise<T>): Promise<T> {
   try {
     return await transfer();
   } catch (error) {
@@ -42,7 +42,7 @@ async function carrying<T>(context: Context, job: JobView, transfer: () => Promi
   }
 }
 
-/** Sends the file of a VM to `write`. It is whole when this resolves. */
+/** Exports a VM and passes the data to `write`. Resolves only if the export is complete. */
 async function download(
   context: Context,
   name: string,
@@ -58,7 +58,7 @@ async function download(
   context.warn(started.notes);
   const progress = startProgress(terminal.stderr, context.hidesProgress);
   let bytes = 0;
-  const isWhole = await carrying(context, started.job, async () => {
+  const isWhole = await transferOrCancel(context, started.job, async () => {
     const { body } = await client.stream('getVmExport', {
       params: { name: started.job.name },
       signal: terminal.interrupted,
@@ -75,13 +75,13 @@ async function download(
       return false;
     }
   }).finally(() => progress.stop());
-  // The job knows why a stream has broken.
+  // Wait for the job first: if the stream broke, the job's failure has the reason.
   const job = await waitForJob(context, started.job);
   if (!isWhole) throw new ConnectionError('the connection broke during the export', { connected: true });
   return { job, bytes };
 }
 
-/** `vm export NAME FILE`. The file is there whole or not at all. */
+/** `vm export NAME FILE`. The file is written atomically, so a failure leaves no partial export. */
 export async function exportVm(
   context: Context,
   [name = '', file = '']: readonly string[],
@@ -135,7 +135,7 @@ async function* chunksOf(context: Context, file: string): AsyncGenerator<Uint8Ar
   }
 }
 
-/** Reads `vm.json`, and leaves it in the stream. Undefined for a file that is no export. */
+/** Reads `vm.json` without consuming it from the stream. Returns undefined if the file is not an n3x export. */
 async function peekManifest(reader: ByteReader, file: string): Promise<Manifest | undefined> {
   const header = readTarHeader(await reader.peek(TAR_BLOCK));
   if (header?.name !== MANIFEST_FILE || header.bytes > MANIFEST_BYTES_MAX) return undefined;
@@ -170,12 +170,12 @@ export async function importVm(context: Context, [file = '']: readonly string[],
   context.warn(notes);
   const signal = terminal.interrupted;
   const progress = startProgress(terminal.stderr, context.hidesProgress);
-  const stream = await carrying(context, started, async () => {
+  const stream = await transferOrCancel(context, started, async () => {
     const { stream: opened } = await client.upgrade('openVmImport', IMPORT_UPGRADE, {
       params,
       signal,
     });
-    async function* whole(): AsyncGenerator<Uint8Array> {
+    async function* chunksWithProgress(): AsyncGenerator<Uint8Array> {
       let bytes = 0;
       for await (const chunk of reader.pieces()) {
         bytes += chunk.length;
@@ -185,7 +185,7 @@ export async function importVm(context: Context, [file = '']: readonly string[],
     }
     // The host closes the connection when it refuses the file, and the job says why.
     opened.once('end', () => opened.destroy());
-    await pipeline(whole(), opened.resume(), { signal }).catch((error: unknown) => {
+    await pipeline(chunksWithProgress(), opened.resume(), { signal }).catch((error: unknown) => {
       if (error instanceof N3xError || signal.aborted) throw error;
     });
     return opened;

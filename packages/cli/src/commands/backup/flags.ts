@@ -17,12 +17,12 @@ export interface Flags extends ImportFlags {
   readonly cluster?: readonly string[];
 }
 
-/** The part of a request that says where and how a VM comes back. */
+/** Returns the request fields that say where and how a restored or imported VM is created. */
 export function newVmOf({ to, pool, start, strict }: Flags) {
   return { host: to, pool, start, strict };
 }
 
-/** The flags with the files that open a target. */
+/** The flags that name the key and credential files of a backup target. */
 export type TargetFiles = { readonly keyFile: string } & Partial<
   Record<'credentialsFile' | 'caFile' | 'sshKeyFile' | 'knownHostsFile', string>
 >;

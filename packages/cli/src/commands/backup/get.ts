@@ -1,4 +1,7 @@
-/** `backup get`. The copy is there whole or not at all, and only the user's words decide where. */
+/**
+ * `backup get`: copies a file or directory out of a backup or snapshot. The copy is atomic, and only the user's
+ * arguments decide its path, never the content of the backup.
+ */
 import { once } from 'node:events';
 import { lstat, mkdtemp, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join, posix, resolve } from 'node:path';
@@ -13,13 +16,13 @@ import { formatBytes } from '../../sdk/texts/memory.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { startProgress } from '../../terminal/progress.ts';
 import { ByteReader } from '../import/byte-reader.ts';
-import { type FileFlags, lookUp, OPEN_MS, placeOf } from './browse.ts';
+import { type FileFlags, fileQueryOf, lookUp, OPEN_MS } from './browse.ts';
 import { unpack, writeNew } from './unpack.ts';
 
-type Place = ReturnType<typeof placeOf>;
+type FileQuery = ReturnType<typeof fileQueryOf>;
 
-/** The content of what was found. It ends without an error only if it is whole. */
-async function* download(context: Context, place: Place, { source }: BackupFiles): AsyncGenerator<Uint8Array> {
+/** Streams the content of the file or directory. It ends without an error only if the content is complete. */
+async function* download(context: Context, place: FileQuery, { source }: BackupFiles): AsyncGenerator<Uint8Array> {
   const { interrupted: signal, stderr } = context.terminal;
   const query = { ...place, ...source };
   const { body } = await context.client.stream('getBackupFile', {
@@ -38,6 +41,7 @@ async function* download(context: Context, place: Place, { source }: BackupFiles
   } catch (error) {
     signal.throwIfAborted();
     context.restartClock();
+    // Ask the host why the download broke off. This call rejects with that reason.
     await context.call('listBackupFiles', {
       deadline: context.deadline(OPEN_MS),
       pinned: true,
@@ -50,8 +54,10 @@ async function* download(context: Context, place: Place, { source }: BackupFiles
   }
 }
 
-/** The path of the copy. As with cp, it goes into a directory that exists. */
-async function destinationOf(cwd: string, named: string, { path, backup }: Place): Promise<string> {
+/**
+ * Returns the local path of the copy. As with cp, a destination that is an existing directory gets the copy inside it.
+ */
+async function destinationOf(cwd: string, named: string, { path, backup }: FileQuery): Promise<string> {
   const to = resolve(cwd, named);
   const isDirectory = (await stat(to).catch(() => undefined))?.isDirectory() === true;
   if (!isDirectory && named.endsWith('/')) throw new UsageError(`${named} is not a directory: create it first`);
@@ -62,13 +68,17 @@ async function refuseExisting(to: string, { force }: FileFlags, isDirectory = fa
   const there = await lstat(to).catch(() => undefined);
   const isReplaceable = there?.isFile() === true && !isDirectory;
   if (there === undefined || (isReplaceable && force)) return;
-  const way = isReplaceable ? ', or add --force' : '. --force replaces only a file with a file';
-  throw new N3xError(ERROR_CODES.conflict, `${printable(to)} exists: choose another name${way}`);
+  const hint = isReplaceable ? ', or add --force' : '. --force replaces only a file with a file';
+  throw new N3xError(ERROR_CODES.conflict, `${printable(to)} exists: choose another name${hint}`);
 }
 
+/**
+ * Downloads into a temporary directory, then renames the result to `to`. Returns notes about entries that were left
+ * out.
+ */
 async function copy(
   context: Context,
-  place: Place,
+  place: FileQuery,
   found: BackupFiles,
   to: string,
   flags: FileFlags,
@@ -82,7 +92,7 @@ async function copy(
   const made = join(stage, 'copy');
   try {
     const leftOut = isDirectory ? await unpack(reader, made) : await writeNew(reader, made, found.file).then(() => []);
-    // tar goes on after a file that it cannot read, so a failure may come last.
+    // Read to the end: tar continues after a file that it cannot read, so the failure may come last.
     await reader.skip();
     await refuseExisting(to, flags, isDirectory);
     await rename(made, to);
@@ -93,7 +103,7 @@ async function copy(
   }
 }
 
-async function save(context: Context, place: Place, named: string, flags: FileFlags): Promise<void> {
+async function save(context: Context, place: FileQuery, named: string, flags: FileFlags): Promise<void> {
   const to = await destinationOf(context.terminal.cwd, named, place);
   await stat(dirname(to));
   await refuseExisting(to, flags);
@@ -109,7 +119,7 @@ async function save(context: Context, place: Place, named: string, flags: FileFl
   context.warn(notes.map(printable));
 }
 
-async function print(context: Context, place: Place): Promise<void> {
+async function print(context: Context, place: FileQuery): Promise<void> {
   const { stdout } = context.terminal;
   if (stdout.isTTY === true)
     throw new UsageError("a guest's file could control your terminal: name a destination, or pipe it into less");
@@ -120,7 +130,7 @@ async function print(context: Context, place: Place): Promise<void> {
 
 /** `backup get BACKUP PATH [DESTINATION]`. */
 export async function get(context: Context, args: readonly string[], flags: FileFlags): Promise<void> {
-  const place = placeOf(context, args, flags);
+  const place = fileQueryOf(context, args, flags);
   const named = args[2] ?? '.';
   try {
     await (named === '-' ? print(context, place) : save(context, place, named, flags));

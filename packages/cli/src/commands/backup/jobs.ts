@@ -23,7 +23,7 @@ export function repositoryLimits(context: Context): { readonly deadline: Deadlin
   return { deadline: context.deadline(REPOSITORY_MS), pinned: true };
 }
 
-/** The query of a list of the chosen project, or of all. */
+/** Builds the query for a list: limited to the current project, unless `--all-projects` is given. */
 export function projectQuery(context: Context, { allProjects }: { readonly allProjects?: true }) {
   return { ...context.consistency, ...(allProjects ? {} : { project: context.project }) };
 }

@@ -1,4 +1,7 @@
-/** Judges whether an existing VM has its data, for `backup restore --all`. Only the word of a host counts. */
+/**
+ * Decides whether an existing VM still has its data, for `backup restore --all`. A volume counts as present only if a
+ * host has reported it.
+ */
 import type { HostView, VmView } from '@n3x/core/api/schemas';
 import type { BackupView, JobView } from '@n3x/core/api/vm-backup-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -8,17 +11,23 @@ import { isExcluded } from '@n3x/core/model/volume/protection';
 import { madeAt } from '@n3x/core/model/volume/volume';
 import type { Context } from '../../invocation/context.ts';
 
-/** `lost`: a restore in place can cost nothing. An error says why only the user can decide. */
-type Data = 'there' | 'lost' | N3xError;
+/**
+ * `there`: no new restore is needed. `lost`: the data is gone, so a restore in place cannot destroy anything. An error
+ * explains why the user must decide.
+ */
+type DataVerdict = 'there' | 'lost' | N3xError;
 
-/** The reasons of a VM whose host does not find its newest data. */
+/** The status reasons of a VM whose host cannot find the VM's newest data. */
 const UNUSABLE = ['VolumeMissing', 'VolumeStale'];
 
 function conflict(message: string): N3xError {
   return new N3xError(ERROR_CODES.conflict, message);
 }
 
-/** The newest of these backups that was made of this VM, or that it was restored from. Other VMs may have had its name. */
+/**
+ * Returns the newest backup in `all` that was made of this VM, or that the VM was restored from. The name alone is not
+ * enough, because other VMs may have had it.
+ */
 export function ownBackup(
   { name, uid, restoredFrom, backups }: VmView,
   all: readonly BackupView[],
@@ -37,13 +46,21 @@ export async function hostsOf(context: Context): Promise<HostView[] | undefined>
   }
 }
 
-function withoutHosts({ name, phase, status, assignment, volumes = [] }: VmView): Data {
+/** Judges the VM's data from its own view alone, for a caller who may not list the hosts. */
+function verdictWithoutHosts({ name, phase, status, assignment, volumes = [] }: VmView): DataVerdict {
   const isHeard = assignment !== null && phase !== 'lost' && !UNUSABLE.includes(status.reason);
   if (volumes.every(({ missing, usedBytes }) => isHeard && !missing && usedBytes !== undefined)) return 'there';
   return conflict(`its data may be lost: look at \`n3xctl vm show ${name}\`, and restore it with --in-place`);
 }
 
-function ofVolumes({ name, volumes = [], replication, status }: VmView, hosts: readonly HostView[]): Data {
+/**
+ * Judges the VM's data from the hosts and pools of its volumes. Returns `lost` only if all of them are lost and no
+ * other host may have a replica.
+ */
+function verdictFromVolumes(
+  { name, volumes = [], replication, status }: VmView,
+  hosts: readonly HostView[],
+): DataVerdict {
   const inPlace = `\`n3xctl backup restore ${name} --in-place\``;
   // A restore leaves an excluded volume alone, unless its host is gone.
   const placed = volumes
@@ -74,24 +91,27 @@ function ofVolumes({ name, volumes = [], replication, status }: VmView, hosts: r
   return conflict(`${holder.name} may have a newer replica: run \`n3xctl vm failover ${name}\`, or else ${inPlace}`);
 }
 
-/** Whether a VM has no data before a restore gives it some, as after `cluster restore`. */
+/** Whether the VM has a volume that stays empty until a backup is restored into it, as after `cluster restore`. */
 export function awaitsBackup({ volumes = [] }: VmView): boolean {
   return volumes.some(({ origin }) => origin?.type === 'outside');
 }
 
-/** Whether each volume of a VM began empty, or from an image, after this backup of it. */
+/** Whether all volumes of the VM were created after this backup of it, either empty or from an image. */
 function beganAfter({ uid, volumes = [] }: VmView, { vmUid, order }: BackupView): boolean {
   if (vmUid !== uid || order === undefined || volumes.length === 0) return false;
   return volumes.every((one) => madeAt(one.uid) > order && !one.origin && (one.madeFrom?.type ?? 'image') === 'image');
 }
 
-/** `job` is the restore that is giving the VM its data, if there is one. */
-export function dataOf(
+/**
+ * Decides whether an existing VM has its data. `all` are the available backups. `job` is the restore that is running
+ * for the VM, if any.
+ */
+export function dataVerdict(
   vm: VmView,
   all: readonly BackupView[],
   hosts: readonly HostView[] | undefined,
   job?: JobView,
-): Data {
+): DataVerdict {
   const { name } = vm;
   if (vm.deleting) return conflict(`VM ${name} is being deleted: repeat this when it is gone`);
   if (job?.replaces !== undefined) return 'there';
@@ -108,5 +128,5 @@ export function dataOf(
     return conflict(
       `it is pinned to ${pinned}: join that host, or run \`n3xctl vm update ${name} --host any\`, and repeat this`,
     );
-  return hosts === undefined ? withoutHosts(vm) : ofVolumes(vm, hosts);
+  return hosts === undefined ? verdictWithoutHosts(vm) : verdictFromVolumes(vm, hosts);
 }

@@ -1,4 +1,7 @@
-/** `backup restore --all`: one restore for each VM of a cluster. It keeps no state, so a second run does what is left. */
+/**
+ * `backup restore --all`: starts one restore job for each VM of a cluster. The command keeps no state, so a second run
+ * restores only what is still missing.
+ */
 import type { VmView } from '@n3x/core/api/schemas';
 import type { BackupView, JobView } from '@n3x/core/api/vm-backup-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -11,12 +14,23 @@ import { parseDuration } from '../../sdk/requests/duration.ts';
 import { concernsOneVm } from '../../verbs/several.ts';
 import { type Flags, newVmOf } from './flags.ts';
 import { repositoryLimits, waitForJob } from './jobs.ts';
-import { awaitsBackup, dataOf, hostsOf, ownBackup } from './present-data.ts';
-import { type Coming, inRestoreOrder, type Last, lastOfEach, namesakes, ofClusters } from './restore-choice.ts';
+import { awaitsBackup, dataVerdict, hostsOf, ownBackup } from './present-data.ts';
+import {
+  inRestoreOrder,
+  type LastBackup,
+  lastOfEach,
+  namesakes,
+  ofClusters,
+  type VmToRestore,
+} from './restore-choice.ts';
 
-/** Maximum number of jobs that it has not waited for. The cluster limits the active jobs, and forgets old ones. */
+/**
+ * Maximum number of jobs that are started but not yet waited for. The cluster limits the active jobs, and forgets old
+ * ones.
+ */
 const JOBS_MAX = 64;
 
+/** One run of the command. It starts the restore jobs, waits for them, and collects a result for each VM. */
 class Run {
   readonly results = new Map<string, Restored>();
   /** The backups of the VMs that do not exist. */
@@ -30,6 +44,7 @@ class Run {
     this.#flags = flags;
   }
 
+  /** Records the result for the backup's VM. */
   note(backup: BackupView, result: Restored['result'], more: Partial<Restored> = {}): void {
     this.results.set(backup.vm, { ...this.results.get(backup.vm), vm: backup.vm, backup, result, ...more });
   }
@@ -48,7 +63,7 @@ class Run {
     }
   }
 
-  /** Takes a job that has begun. */
+  /** Records a job that has started, and queues a wait for it unless `--no-wait` is given. */
   track(backup: BackupView, job: JobView): void {
     this.note(backup, 'restoring', { job });
     if (this.#flags.wait === false) return;
@@ -61,10 +76,14 @@ class Run {
     while (this.#waiting.length > left) await this.#waiting.shift()?.();
   }
 
-  /** A VM that exists has its addresses and its place, so it need not wait for its turn. */
+  /**
+   * Restores an existing VM in place at once, since it already has its addresses and its place. A VM that does not
+   * exist is queued in `missing`, to be restored in order later.
+   */
   async plan(backup: BackupView, vm: VmView | undefined): Promise<void> {
     const { dryRun, to } = this.#flags;
-    // After `cluster restore`, a VM has the power that its user gave it. The loss of one host stops its VMs.
+    // After `cluster restore`, the power state is the user's choice, so respect it. Otherwise the VM may be stopped
+    // only because its host was lost.
     const wasStopped = vm?.power === 'stopped' && awaitsBackup(vm);
     const start = this.#flags.start !== false && !wasStopped;
     this.note(backup, 'planned');
@@ -75,7 +94,7 @@ class Run {
   /** Restores VMs that do not exist. */
   async restore(backups: readonly BackupView[]): Promise<void> {
     const context = this.#context;
-    const coming: Coming[] = [];
+    const coming: VmToRestore[] = [];
     const projects = new Set([DEFAULT_PROJECT, ...(await context.call('listProjects')).items.map(({ name }) => name)]);
     for (const backup of backups) {
       await this.attempt(backup, async () => {
@@ -121,7 +140,10 @@ async function backupsOf(context: Context, { target, cluster, force }: Flags): P
   throw new N3xError(ERROR_CODES.notFound, await whyNone(context, target));
 }
 
-/** A mistyped address gives a new, empty repository. That must not look like lost backups, or like a missing right. */
+/**
+ * Explains why there are no backups. A mistyped address creates a new, empty repository, which must not look like lost
+ * backups or a missing permission.
+ */
 async function whyNone(context: Context, target: string | undefined): Promise<string> {
   if (!(await context.call('whoami')).grants.some(({ role }) => role === 'admin')) {
     return 'there are no backups that you may see: backups of other clusters are for admins';
@@ -145,14 +167,14 @@ async function checkPlace(context: Context, { to, pool }: Flags): Promise<void> 
   check('--pool: pool', pool, pools);
 }
 
-/** Decides about each VM. The jobs for existing VMs begin here. */
-async function sortOut(
+/** Decides for each chosen VM whether to skip or restore it. Starts the jobs for VMs that already exist. */
+async function planRun(
   context: Context,
   flags: Flags,
   all: readonly BackupView[],
-  chosen: readonly Last[],
+  chosen: readonly LastBackup[],
 ): Promise<Run> {
-  // The jobs come first: a restore that ends in between is then still waited for.
+  // List the jobs before the VMs, so that a restore that ends between the two requests is still waited for.
   const jobs = (await context.call('listBackupJobs')).items.filter(({ endedAtMs }) => endedAtMs === undefined);
   const vms = new Map((await context.call('listVms')).items.map((vm) => [vm.name, vm]));
   const run = new Run(context, flags);
@@ -162,7 +184,7 @@ async function sortOut(
     const vm = vms.get(newest.vm);
     const backup = (vm && ownBackup(vm, all)) ?? newest;
     const job = vm && jobs.find(({ creates, replaces }) => (creates ?? replaces)?.uid === vm.uid);
-    const data = vm && dataOf(vm, all, hosts, job);
+    const data = vm && dataVerdict(vm, all, hosts, job);
     if (data === 'there' && job !== undefined && !flags.dryRun) run.track(backup, job);
     else if (data === 'there') run.note(backup, 'exists');
     else if (isOld && data !== 'lost') run.note(backup, 'old');
@@ -177,9 +199,9 @@ export async function restoreChosen(
   context: Context,
   flags: Flags,
   all: readonly BackupView[],
-  chosen: readonly Last[],
+  chosen: readonly LastBackup[],
 ): Promise<{ items: Restored[]; missing: BackupView[] }> {
-  const run = await sortOut(context, flags, all, chosen);
+  const run = await planRun(context, flags, all, chosen);
   const { missing } = run;
   if (!flags.dryRun && missing.length > 0) await run.restore(missing);
   await run.waitUntil(0);

@@ -8,14 +8,15 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { formatTime } from '../../sdk/texts/age.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 
-/** A backup from further in the future than this many ms was made by a wrong clock. */
+/** A backup dated more than this many ms in the future is assumed to come from a wrong clock. */
 const AHEAD_MS = 86_400_000;
 
 function idOf({ clusterId, cluster }: BackupView): string {
   return clusterId ?? cluster;
 }
 
-function described(clusters: readonly (readonly BackupView[])[]): string {
+/** Lists clusters for an error message. Each is given as its backups, newest first. */
+function clustersText(clusters: readonly (readonly BackupView[])[]): string {
   return clusters
     .flatMap(([last]) => last ?? [])
     .map((last) => printable(`${idOf(last).slice(0, 8)} (${last.cluster}, last backup ${formatTime(last.atMs)})`))
@@ -29,39 +30,47 @@ function described(clusters: readonly (readonly BackupView[])[]): string {
 export function ofClusters(all: readonly BackupView[], names: readonly string[] = []): BackupView[] {
   const clusters = [...Map.groupBy(all, idOf).values()];
   if (names.length === 0 && clusters.length > 1) {
-    throw new UsageError(`the backups come from several clusters: choose with --cluster from ${described(clusters)}`);
+    throw new UsageError(
+      `the backups come from several clusters: choose with --cluster from ${clustersText(clusters)}`,
+    );
   }
   const ids = names.map((name) => {
     const isMeant = (one: BackupView) => one.cluster === name || (name.length >= 8 && idOf(one).startsWith(name));
     const found = clusters.filter((backups) => backups.some(isMeant));
     const [[first] = []] = found;
     if (found.length > 1)
-      throw new UsageError(`--cluster: ${name} matches several clusters: give an id from ${described(found)}`);
+      throw new UsageError(`--cluster: ${name} matches several clusters: give an id from ${clustersText(found)}`);
     if (first !== undefined) return idOf(first);
     throw new N3xError(
       ERROR_CODES.notFound,
-      `there is no backup from a cluster ${name}: choose from ${described(clusters)}`,
+      `there is no backup from a cluster ${name}: choose from ${clustersText(clusters)}`,
     );
   });
   return all.filter((one) => ids.length === 0 || ids.includes(idOf(one)));
 }
 
 /** The newest backup of one VM. */
-export interface Last {
+export interface LastBackup {
   readonly backup: BackupView;
-  /** Its backups ended long before those of its cluster. So it was deleted, or its backups had stopped. */
+  /**
+   * The VM's last backup is much older than the cluster's newest backup. So the VM was deleted, or its backups had
+   * stopped.
+   */
   readonly isOld: boolean;
 }
 
 /** The newest backup of each VM, by name. `backups` has the newest first. */
-export function lastOfEach(backups: readonly BackupView[], maxAgeMs: number, nowMs: number): Last[] {
+export function lastOfEach(backups: readonly BackupView[], maxAgeMs: number, nowMs: number): LastBackup[] {
   const endMs = backups.reduce((latest, { atMs }) => (atMs > nowMs + AHEAD_MS ? latest : Math.max(latest, atMs)), 0);
   return [...Map.groupBy(backups, ({ vm }) => vm).values()]
     .flatMap(([backup]) => (backup === undefined ? [] : { backup, isOld: endMs - backup.atMs > maxAgeMs }))
     .sort((a, b) => (a.backup.vm < b.backup.vm ? -1 : 1));
 }
 
-/** The last recent backup of each other VM that had the name of `chosen`. It was deleted, or renamed after that backup. */
+/**
+ * Returns the last recent backup of each other VM that had the same name as the VM of `chosen`. Such a VM was deleted
+ * or renamed after that backup.
+ */
 export function namesakes(backups: readonly BackupView[], chosen: BackupView, maxAgeMs: number): BackupView[] {
   const others = backups.filter(
     ({ vm, vmUid, atMs }) => vm === chosen.vm && vmUid !== chosen.vmUid && chosen.atMs - atMs <= maxAgeMs,
@@ -69,15 +78,16 @@ export function namesakes(backups: readonly BackupView[], chosen: BackupView, ma
   return [...Map.groupBy(others, ({ vmUid }) => vmUid).values()].flatMap(([last]) => last ?? []);
 }
 
-/** A VM that should come back. */
-export interface Coming {
+/** A VM to restore, with the spec from its backup. */
+export interface VmToRestore {
   readonly backup: BackupView;
   readonly spec: VmSpec;
 }
 
 /** Whether `vm` has an affinity to `other`. */
-function follows(vm: Coming, other: Coming): boolean {
-  const has = ({ spec }: Coming, pair: string) => Object.entries(spec.labels).some((one) => one.join('=') === pair);
+function hasAffinityTo(vm: VmToRestore, other: VmToRestore): boolean {
+  const has = ({ spec }: VmToRestore, pair: string) =>
+    Object.entries(spec.labels).some((one) => one.join('=') === pair);
   const near = vm.spec.placement.near ?? [];
   return near.some(
     (pair) => has(other, pair) && !has(vm, pair) && projectOf(vm.backup.vm) === projectOf(other.backup.vm),
@@ -85,10 +95,11 @@ function follows(vm: Coming, other: Coming): boolean {
 }
 
 /**
- * The order in which the VMs lose least. Fixed addresses and ports come before the cluster gives any away, and each VM
- * comes after its neighbours. If room runs out, the important and the small VMs have it.
+ * Orders the VMs so that they lose as few settings as possible. VMs with fixed addresses or ports come first, before
+ * the cluster can allocate those to others. Higher priority and smaller size come next, in case capacity runs out. Each
+ * VM comes after the VMs to which it has an affinity.
  */
-export function inRestoreOrder(vms: readonly Coming[]): Coming[] {
+export function inRestoreOrder(vms: readonly VmToRestore[]): VmToRestore[] {
   const left = vms.toSorted(
     ({ spec: a }, { spec: b }) =>
       Number(hasFixedAddress(b)) - Number(hasFixedAddress(a)) ||
@@ -96,9 +107,9 @@ export function inRestoreOrder(vms: readonly Coming[]): Coming[] {
       a.vcpu - b.vcpu ||
       a.memoryMib - b.memoryMib,
   );
-  const ordered: Coming[] = [];
+  const ordered: VmToRestore[] = [];
   while (left.length > 0) {
-    const free = left.findIndex((vm) => !left.some((other) => follows(vm, other)));
+    const free = left.findIndex((vm) => !left.some((other) => hasAffinityTo(vm, other)));
     ordered.push(...left.splice(Math.max(0, free), 1));
   }
   return ordered;

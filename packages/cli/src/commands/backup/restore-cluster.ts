@@ -1,4 +1,7 @@
-/** `cluster restore`: first the state, then the data of the VMs. A second run does what is left. */
+/**
+ * `cluster restore`: restores the cluster's state, and then the data of its VMs. A second run continues where the first
+ * stopped.
+ */
 import { resolve } from 'node:path';
 import type { ClusterRestoreView } from '@n3x/core/api/cluster-restore';
 import type { ImageView } from '@n3x/core/api/image-routes';
@@ -20,7 +23,10 @@ import { ownBackup } from './present-data.ts';
 import { endWithFailures, restoreChosen } from './restore-all.ts';
 import { lastOfEach } from './restore-choice.ts';
 
-/** In ms: the longest wait for the new cluster's leader, and for the reports that follow its start or a restore. */
+/**
+ * Time limits in ms: for the new cluster to have a leader, and for the hosts' reports after its start or after a
+ * restore.
+ */
 const LEADER_MS = 120_000;
 const REPORT_MS = 15_000;
 /** Maximum number of VMs that an error names. */
@@ -55,7 +61,10 @@ function stateText({ clusterName, state }: ClusterRestoreView, { dryRun }: Resto
   return `cluster ${clusterName}: ${dryRun ? 'would get' : 'has'} its state of ${formatTime(state.atMs)} (${has})\n`;
 }
 
-/** All VMs, once none is unsettled, or after a while. What is unsettled then gets its error or its warning. */
+/**
+ * Polls until no VM matches `isUnsettled`, or `REPORT_MS` has passed, and returns all VMs. A VM that is still unsettled
+ * gets an error or a warning later.
+ */
 function settledVms(context: Context, what: string, isUnsettled: (vm: VmView) => boolean): Promise<VmView[]> {
   const endMs = performance.now() + REPORT_MS;
   const check = async () => {
@@ -78,8 +87,11 @@ function lacksData({ volumes = [], spec, phase, assignment }: VmView): boolean {
   return !spec.disposable && volumes.some(({ origin, missing }) => origin?.type === 'outside' || missing);
 }
 
-/** The last backups of VMs that are newer than the restored state. The state lacks other VMs because they were deleted. */
-function ofNewerVms(cluster: Cluster, vms: readonly VmView[], all: readonly BackupView[]): BackupView[] {
+/**
+ * Returns the last backup of each VM that is missing from the restored state, but was backed up after that state was
+ * saved. Other missing VMs had been deleted.
+ */
+function backupsOfNewerVms(cluster: Cluster, vms: readonly VmView[], all: readonly BackupView[]): BackupView[] {
   const recoveries = cluster.recoveries?.slice(-1) ?? [];
   const known = new Set(
     vms.flatMap((vm) => [
@@ -93,7 +105,7 @@ function ofNewerVms(cluster: Cluster, vms: readonly VmView[], all: readonly Back
   return [...Map.groupBy(newer, ({ vmUid }) => vmUid).values()].flatMap(([last]) => last ?? []);
 }
 
-/** Returns the results, and the VMs that have neither data nor a backup. */
+/** Restores the data of the VMs. Returns the results, and the VMs that have neither data nor a backup. */
 async function restoreVms(
   context: Context,
   target: string,
@@ -103,7 +115,8 @@ async function restoreVms(
   const { cluster } = await context.call('getCluster');
   const listed = await context.call('listBackups', { ...repositoryLimits(context), query: { target } });
   context.warn(listed.problems.map((text) => `a newer backup may be missing: ${text}`));
-  // A drill makes backups of VMs with the same uids.
+  // Use only backups of this cluster and its predecessors, or those that a VM was restored from. A recovery drill makes
+  // another cluster, whose VMs have the same uids.
   const lineage = [cluster.id, ...(cluster.recoveries ?? []).map(({ fromClusterId }) => fromClusterId)];
   const sources = new Set(vms.map(({ restoredFrom }) => restoredFrom));
   const all = listed.items.filter(
@@ -111,7 +124,7 @@ async function restoreVms(
       (one.clusterId !== undefined && lineage.includes(one.clusterId)) || idsOf(one).some((id) => sources.has(id)),
   );
   const own = vms.flatMap((vm) => (!vm.spec.disposable && ownBackup(vm, all)) || []);
-  const newer = ofNewerVms(cluster, vms, all);
+  const newer = backupsOfNewerVms(cluster, vms, all);
   const chosen = lastOfEach([...own, ...newer], Number.POSITIVE_INFINITY, Date.now());
   for (const { vm, id } of newer.filter((one) => !chosen.some(({ backup }) => backup === one)))
     context.warn([
@@ -163,8 +176,8 @@ export async function restoreCluster(context: Context, _: readonly string[], fla
   const ofTemplates = waits ? await awaitTemplates(context) : undefined;
   if (waits) await showWarnings(context);
   const [first] = withoutBackup;
-  const ways = `restore from another target with \`n3xctl backup restore ${first} --in-place --target TARGET\`, or give the data up with \`n3xctl vm recreate-volumes ${first}\` and start it`;
-  const lost = `target ${view.target} has no backup of ${firstFew(withoutBackup, NAMED_MAX)}: ${ways}`;
+  const remedies = `restore from another target with \`n3xctl backup restore ${first} --in-place --target TARGET\`, or give the data up with \`n3xctl vm recreate-volumes ${first}\` and start it`;
+  const lost = `target ${view.target} has no backup of ${firstFew(withoutBackup, NAMED_MAX)}: ${remedies}`;
   endWithFailures(
     context,
     items,

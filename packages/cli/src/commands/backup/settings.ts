@@ -1,4 +1,4 @@
-/** The verbs of targets and schedules. */
+/** The verbs of `backup target` and `backup schedule`. */
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { projectOf } from '@n3x/core/model/vm/vm-name';

@@ -1,4 +1,4 @@
-/** The verbs of backups, and the two verbs of VMs that make and read files. */
+/** Defines the `backup` commands, `cluster restore`, `vm export` and `vm import`. */
 
 import { type Command, Option } from 'commander';
 import { MANAGERS } from '../../sdk/requests/choices.ts';
@@ -26,14 +26,14 @@ from --from on are for these files. See "n3xctl manual import".`;
 const ALL_VMS = `--all restores the newest backup of each VM of one cluster, and creates missing projects. It goes on after a failure, and
 you can repeat it. --project limits it to one project.`;
 
-function placed(command: Command): Command {
+function withPlacementOptions(command: Command): Command {
   return command
     .option('--to <host>', 'the host for the VM (default: a host that fits)')
     .option('--pool <pool>', 'the pool for all its volumes (default: as before)');
 }
 
-function created(command: Command): Command {
-  return placed(command.option('--as <name>', 'another name for the VM'))
+function withNewVmOptions(command: Command): Command {
+  return withPlacementOptions(command.option('--as <name>', 'another name for the VM'))
     .option('--no-start', 'leave the VM stopped')
     .option('--strict', 'fail instead of leaving a setting out');
 }
@@ -186,7 +186,7 @@ function addSchedules(add: AddVerb): void {
 }
 
 function addReading(add: AddVerb): void {
-  created(
+  withNewVmOptions(
     add({
       name: 'restore',
       description: 'restore a VM from a backup, also from one of another cluster',
@@ -221,7 +221,7 @@ function addReading(add: AddVerb): void {
   })
     .argument('[backup]', `${BACKUP[1]} (default: everything)`)
     .option(...TARGET);
-  placed(
+  withPlacementOptions(
     add({
       name: 'test',
       description: 'boot a backup without a network until it is ready, then delete that VM',
@@ -342,7 +342,7 @@ export function addVmFiles(add: AddVerb): void {
     .argument('<path>', 'the file, or - for standard output')
     .option('--force', 'replace the file if it exists')
     .option(...QUIESCE);
-  created(
+  withNewVmOptions(
     add({
       name: 'import',
       description: 'create a VM from a file of `vm export`, or of Proxmox, libvirt or Incus',

@@ -1,6 +1,6 @@
 /**
- * Writes a guest's files to this machine. A guest may have forged the archive. So each entry is created new, in a
- * directory that an earlier entry has created, and nothing is ever written through a link.
+ * Unpacks a tar archive of a guest's files on this machine. The guest may have forged the archive. So each entry must
+ * be a new file in a directory that an earlier entry has created, and nothing is ever written through a link.
  */
 import { chmod, link, lstat, lutimes, mkdir, open, readlink, symlink, utimes } from 'node:fs/promises';
 import { posix } from 'node:path';
@@ -10,8 +10,9 @@ import { TAR_TYPE, type TarEntry, tarPadding } from '@n3x/core/base/tar';
 import type { ByteReader } from '../import/byte-reader.ts';
 import { nextTarEntry } from '../import/tar-entries.ts';
 
-/** Without setuid, setgid and sticky. */
+/** Mask for file modes. It removes the setuid, setgid and sticky bits. */
 const PERMISSIONS = 0o777;
+/** The tar types of character devices, block devices and pipes. */
 const SPECIAL_TYPES = ['3', '4', '6'];
 /** ntfs-3g shows a file that it cannot read as a link with this target. */
 const PLACEHOLDER = 'unsupported reparse ';
@@ -39,7 +40,7 @@ export async function writeNew(reader: ByteReader, path: string | Buffer, attrib
   await file.utimes(new Date(), new Date(modifiedAtMs));
 }
 
-/** Undefined at the end of the archive. */
+/** Reads the header of the next entry. Returns undefined at the end of the archive. */
 async function nextEntry(reader: ByteReader): Promise<TarEntry | undefined> {
   const entry = await nextTarEntry(reader);
   if (entry === 'truncated') throw damaged('ends too early');
@@ -47,14 +48,15 @@ async function nextEntry(reader: ByteReader): Promise<TarEntry | undefined> {
   return entry === 'end' ? undefined : entry;
 }
 
-/** On some systems, `link` follows a symbolic link. */
+/** Creates a hard link. A symbolic link is copied instead, because `link` would follow it on some systems. */
 async function linkAgain(from: Buffer, to: Buffer): Promise<void> {
   if ((await lstat(from)).isSymbolicLink()) await symlink(await readlink(from, 'buffer'), to);
   else await link(from, to);
 }
 
 /**
- * Creates the directory `top` from an archive of `.`. Its parent must be private. Returns notes on what it lacks.
+ * Creates the directory `top` from an archive of `.`. The parent of `top` must be private. Returns notes about the
+ * entries that were left out.
  */
 export async function unpack(reader: ByteReader, top: string): Promise<string[]> {
   const directories = new Map<string, TarEntry>();

@@ -27,7 +27,8 @@ async function run(context: Context, flags: Flags, start: () => Promise<RouteRes
   await context.show({ job, notes }, { names: [(job.state === 'done' && made) || job.name], text: () => jobLine(job) });
 }
 
-function chosen(context: Context, [backup = '']: readonly string[], { target }: Flags) {
+/** The request fields that select a backup. */
+function backupSelection(context: Context, [backup = '']: readonly string[], { target }: Flags) {
   return { backup, project: context.project, target };
 }
 
@@ -66,18 +67,21 @@ export function restore(context: Context, args: readonly string[], flags: Flags)
     throw new UsageError('--cluster, --max-age, --dry-run and --force go only with --all');
   }
   const as = flags.as === undefined ? undefined : vmNameIn(context.project, flags.as);
-  const body = { ...chosen(context, args, flags), as, inPlace: flags.inPlace, ...newVmOf(flags) };
+  const body = { ...backupSelection(context, args, flags), as, inPlace: flags.inPlace, ...newVmOf(flags) };
   return run(context, flags, () => context.call('restoreBackup', { ...repositoryLimits(context), body }));
 }
 
 /** `backup test BACKUP`. */
 export function test(context: Context, args: readonly string[], flags: Flags): Promise<void> {
-  const body = { ...chosen(context, args, flags), host: flags.to, pool: flags.pool };
+  const body = { ...backupSelection(context, args, flags), host: flags.to, pool: flags.pool };
   return run(context, flags, () => context.call('testBackup', { ...repositoryLimits(context), body }));
 }
 
-/** A request about the named target, or the only one. */
-async function wholeTarget(context: Context, { target }: Flags, otherwise: string) {
+/**
+ * Returns the request options for the target of `--target`, or for the only target. Without either, throws a usage
+ * error with the given message.
+ */
+async function targetRequest(context: Context, { target }: Flags, otherwise: string) {
   const deadline = context.requestDeadline();
   if (target !== undefined) return { deadline, params: { name: target } };
   const [only, ...others] = (await context.client.call('listBackupTargets', { deadline })).items;
@@ -90,8 +94,11 @@ export function verify(context: Context, args: readonly string[], flags: Flags):
   return run(context, flags, async () => {
     const { client } = context;
     if (args.length > 0)
-      return await client.call('verifyBackup', { ...repositoryLimits(context), body: chosen(context, args, flags) });
-    const request = await wholeTarget(context, flags, 'name a VM, a backup, or a target with --target');
+      return await client.call('verifyBackup', {
+        ...repositoryLimits(context),
+        body: backupSelection(context, args, flags),
+      });
+    const request = await targetRequest(context, flags, 'name a VM, a backup, or a target with --target');
     return await client.call('verifyBackupTarget', request);
   });
 }
@@ -99,16 +106,16 @@ export function verify(context: Context, args: readonly string[], flags: Flags):
 /** `backup prune`. */
 export function prune(context: Context, _: readonly string[], flags: Flags): Promise<void> {
   return run(context, flags, async () =>
-    context.call('pruneBackupTarget', await wholeTarget(context, flags, 'name a target with --target')),
+    context.call('pruneBackupTarget', await targetRequest(context, flags, 'name a target with --target')),
   );
 }
 
 /** `backup delete ID`. */
 export async function remove(context: Context, args: readonly string[], flags: Flags): Promise<void> {
   const [id = ''] = args;
-  // Scripts of earlier releases have no --yes here.
+  // Ask only on a terminal, because scripts written for earlier releases do not pass --yes.
   await agree(context, `Deleting backup ${id}.`, id, flags.yes === true || context.terminal.stdin.isTTY !== true);
   return run(context, flags, () =>
-    context.call('deleteBackup', { ...repositoryLimits(context), body: chosen(context, args, flags) }),
+    context.call('deleteBackup', { ...repositoryLimits(context), body: backupSelection(context, args, flags) }),
   );
 }

@@ -6,13 +6,13 @@ import { type Progress, startProgress } from '../../terminal/progress.ts';
 import { failed, isClusterError, type Outcome, objectOf, type Result, type Subject } from './results.ts';
 import { type WorkSettings, workContext } from './work-context.ts';
 
-/** Time in ms between two looks at the host of a check. */
-const LOOK_MS = 2_000;
+/** Interval in ms for polling whether the host under test is still reachable. */
+const POLL_MS = 2_000;
 
 /** The checks of one test. Disposal closes its context. */
 export class Checks implements Disposable {
   readonly results: Result[] = [];
-  /** For the requests of checks. Its `--timeout` begins again with each check. */
+  /** The context for the checks' requests. Its `--timeout` restarts with each check. */
   readonly context: Context;
   readonly #user: Context;
   readonly #stop: AbortSignal;
@@ -45,8 +45,8 @@ export class Checks implements Disposable {
   }
 
   /**
-   * Runs a check, and gives whether it has passed. An error of the cluster fails it. So does the loss of its host, which
-   * then gets no further checks. Throws `Interrupted` once the test is stopped.
+   * Runs a check, and returns whether it passed. An error from the cluster fails the check. So does the loss of its
+   * host, which then gets no further checks. Throws `Interrupted` once the test is stopped.
    */
   async run(subject: Subject, check: () => Promise<Outcome>): Promise<boolean> {
     const { host } = subject;
@@ -82,9 +82,9 @@ export class Checks implements Disposable {
   /** Resolves when the host is unreachable, or at the signal. */
   async #untilLost(name: string, signal: AbortSignal): Promise<void> {
     while (!signal.aborted && !this.#lostHosts.has(name)) {
-      await pause(LOOK_MS, signal);
+      await pause(POLL_MS, signal);
       const request = { params: { name }, deadline: new Deadline(REQUEST_TIMEOUT_MS), signal };
-      // An error of the cluster reaches the check too.
+      // Ignore errors here: the check's own requests get them too.
       const host = signal.aborted ? undefined : await this.context.call('getHost', request).catch(() => undefined);
       if (host?.reachable === false) this.#lostHosts.add(name);
     }

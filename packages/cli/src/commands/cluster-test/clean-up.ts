@@ -1,4 +1,4 @@
-/** The project of a cluster test: it is made at the start, and deleted with all that the test has put into it. */
+/** Creates the project of a cluster test, and deletes it with everything that the test has put into it. */
 import type { VmView } from '@n3x/core/api/schemas';
 import type { JobView } from '@n3x/core/api/vm-backup-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -12,12 +12,15 @@ import { isClusterError } from './results.ts';
 const params = { name: TEST_PROJECT };
 const query = { project: TEST_PROJECT };
 
-function unlessGone(error: unknown): undefined {
+function ignoreNotFound(error: unknown): undefined {
   if (!(error instanceof N3xError) || error.code !== ERROR_CODES.notFound) throw error;
   return undefined;
 }
 
-/** Makes the project, unless an earlier test has left it. Gives the highest number among the names in it. */
+/**
+ * Creates the project, unless an earlier test has left it behind. Returns the highest number in the names of its VMs
+ * and images.
+ */
 export async function createProject(context: Context): Promise<number> {
   await context.call('createProject', { body: params });
   const set = { [PROJECT_MARK]: 'made by n3xctl cluster test, and deleted by it' };
@@ -33,13 +36,13 @@ export async function checkProject(context: Context): Promise<void> {
 
 /** Whether the project exists. Rejects with `N3X_CONFLICT` if a user has made it. */
 export async function hasProject(context: Context): Promise<boolean> {
-  const project = await context.call('getProject', { params }).catch(unlessGone);
+  const project = await context.call('getProject', { params }).catch(ignoreNotFound);
   if (project === undefined || project.annotations?.[PROJECT_MARK] !== undefined) return project !== undefined;
   const wayOut = `delete it with \`n3xctl project delete ${TEST_PROJECT}\``;
   throw new N3xError(ERROR_CODES.conflict, `the test needs the name of the project ${TEST_PROJECT}: ${wayOut}`);
 }
 
-/** Cancels the jobs that still run, and gives the targets that may have a backup of the test. */
+/** Cancels the test's running jobs, and returns the targets that may hold a backup of the test. */
 async function endJobs(context: Context): Promise<Set<string>> {
   const jobs = (await context.call('listBackupJobs', { query })).items.filter(
     ({ vm }) => vm === undefined || isTestName(vm),
@@ -49,7 +52,7 @@ async function endJobs(context: Context): Promise<Set<string>> {
   return new Set(jobs.flatMap(({ type, starts, target = [] }) => (type === 'backup' && starts > 0 ? target : [])));
 }
 
-/** Deletes this cluster's backups of test VMs. Gives a note if some may stay, as they do in an append-only target. */
+/** Deletes this cluster's backups of test VMs. Returns a note if some may remain, as in an append-only target. */
 async function deleteBackups(context: Context, target: string): Promise<string[]> {
   const { cluster } = await context.call('getCluster');
   try {
@@ -69,7 +72,7 @@ async function deleteBackups(context: Context, target: string): Promise<string[]
 
 /** What the clean-up has asked to be deleted, and is still there. */
 interface Remains {
-  /** The first VM or volume that is worth waiting for. */
+  /** Describes the first VM or volume whose deletion is worth waiting for. */
   readonly awaited: string | undefined;
   /** A VM on an unreachable host. */
   readonly lost: VmView | undefined;
@@ -79,13 +82,13 @@ interface Remains {
 async function deleteVms(context: Context): Promise<Remains> {
   const vms = (await context.call('listVms', { query })).items.filter(({ name }) => isTestName(name));
   for (const { name } of vms.filter(({ deleting }) => !deleting)) {
-    await context.call('deleteVm', { params: { name }, query: {} }).catch(unlessGone);
+    await context.call('deleteVm', { params: { name }, query: {} }).catch(ignoreNotFound);
   }
   const volumes = (await context.call('listVolumes')).items.filter(
     (one) => one.vm === null && isTestName(one.formerVm),
   );
   for (const { uid } of volumes.filter(({ state }) => state !== 'deleting')) {
-    await context.call('deleteVolume', { params: { ref: uid } }).catch(unlessGone);
+    await context.call('deleteVolume', { params: { ref: uid } }).catch(ignoreNotFound);
   }
   const lost = vms.find(({ phase }) => phase === 'lost');
   const vm = vms.find(({ phase }) => phase !== 'lost');
@@ -98,7 +101,10 @@ async function deleteVms(context: Context): Promise<Remains> {
   return { lost, awaited: volume && `the deletion of volume ${volume.uid} on ${volume.host}` };
 }
 
-/** Deletes all that a test has made, and tells `onNotes` of backups that may stay. Rejects if something stays in the cluster. */
+/**
+ * Deletes everything that a test has created. Passes notes about backups that may remain to `onNotes`. Rejects if
+ * something remains in the cluster.
+ */
 export async function cleanUp(context: Context, onNotes: (notes: readonly string[]) => void): Promise<void> {
   if (!(await hasProject(context))) return;
   const targets = await endJobs(context);
@@ -108,7 +114,7 @@ export async function cleanUp(context: Context, onNotes: (notes: readonly string
     onNotes(await deleteBackups(context, target));
   }
   context.restartClock();
-  // A deletion may still wait for a long job of the user.
+  // Cancel again: a job that deletes a backup may still be queued behind a long job of the user.
   await endJobs(context);
   const waitStatus = () => ({
     what: remains.awaited ?? 'the cluster',
@@ -122,7 +128,7 @@ export async function cleanUp(context: Context, onNotes: (notes: readonly string
   if (lost !== undefined)
     throw new N3xError(ERROR_CODES.unreachable, `its VM ${lost.name} is on ${lost.hostName}, which is unreachable`);
   for (const { name } of (await context.call('listImages', { query })).items.filter((one) => isTestName(one.name))) {
-    await context.call('deleteImage', { params: { name }, query: {} }).catch(unlessGone);
+    await context.call('deleteImage', { params: { name }, query: {} }).catch(ignoreNotFound);
   }
   await context.call('deleteProject', { params });
 }

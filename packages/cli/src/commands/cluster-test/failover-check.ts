@@ -14,11 +14,14 @@ import type { Trial } from './trial.ts';
 
 /** Time in ms for the user to cut a host off, and to bring it back. */
 const USER_MS = 900_000;
-/** Time in ms between two looks at the guest, and so the precision of the measured outage. */
-const LOOK_MS = 1_000;
+/** Interval in ms for polling the guest, and so the precision of the measured outage. */
+const POLL_MS = 1_000;
 const MAX_LOSS_SECONDS = 3_600;
 
-/** Why the loss of a host would harm more than the test. `ownVms` is the number of VMs that the test has there. */
+/**
+ * Returns why cutting off this host would affect more than the test. Undefined if it is safe. `ownVms` is the number of
+ * test VMs on it.
+ */
 function harmOf({ local, quorum }: ClusterStatus, host: HostView, ownVms: number): string | undefined {
   if (host.name === local.name) return 'it is the host that answers this command: run the test on another host';
   if (host.vms > ownVms) return `it has other VMs: move them away first, or choose a host without VMs`;
@@ -53,8 +56,8 @@ async function isReachable(context: Context, name: string): Promise<boolean> {
   return (await context.call('getHost', { params: { name }, deadline: new Deadline(REQUEST_TIMEOUT_MS) })).reachable;
 }
 
-/** Waits for a state of the guest's VM. */
-function until(
+/** Polls the guest's VM until `isReached` accepts it. */
+function waitForVm(
   { context }: Trial,
   guest: Guest,
   what: string,
@@ -67,30 +70,33 @@ function until(
     return { what: `${what} (${problem ?? stateText(guest.vm)})`, show: 'n3xctl events' };
   };
   const check = async () => {
-    guest.vm = await context.call('getVm', { params: guest.params, deadline: new Deadline(5 * LOOK_MS) });
+    guest.vm = await context.call('getVm', { params: guest.params, deadline: new Deadline(5 * POLL_MS) });
     return (await isReached(guest.vm)) ? guest.vm : undefined;
   };
-  return pollWithProgress(context, deadline, waitStatus, check, { pauseMs: LOOK_MS });
+  return pollWithProgress(context, deadline, waitStatus, check, { pauseMs: POLL_MS });
 }
 
-/** Lets the guest write, waits until another host has a replica of that, and gives its checksum. */
+/** Has the guest write test data, waits until another host has a replica of it, and returns the data's checksum. */
 async function replicate(trial: Trial, guest: Guest): Promise<string> {
   const { context } = trial;
   const written = await guest.askWord('write');
   const params = { ref: guest.vm.volumes?.find(({ name }) => name === DATA_VOLUME)?.uid ?? '' };
   const { index } = await context.call('setVolume', { params, body: { replicateSeconds: INTERVAL_MIN_SECONDS } });
   const isReplicated = ({ replicas }: VmView) => snapshotIndex(replicas?.newest?.snapshot ?? 's0') > index;
-  await until(trial, guest, 'a replica on another host', context.deadline(WAIT_TIMEOUT_MS), isReplicated);
+  await waitForVm(trial, guest, 'a replica on another host', context.deadline(WAIT_TIMEOUT_MS), isReplicated);
   return written;
 }
 
-/** Lets the guest write once its mirrors can fail over, and gives the checksum. */
+/** Waits until the guest's mirrors can fail over, has the guest write test data, and returns the data's checksum. */
 async function mirror(guest: Guest): Promise<string> {
   await guest.peer();
   return await guest.askWord('write');
 }
 
-/** The pool that keeps most through a failover, the settings for it, and how the guest's data gets to another host. */
+/**
+ * Chooses the pool that preserves the most data in a failover: mirrored, else replicated, else any. Also returns the VM
+ * settings for it, and `save`, which writes test data and gets it to another host.
+ */
 function bestPool(trial: Trial, host: HostView) {
   const pools = poolsWithPeer(trial.scope, host);
   const mirrored = pools.find((pool) => isMirrored(host, pool));
@@ -101,13 +107,15 @@ function bestPool(trial: Trial, host: HostView) {
   return { pool: replicated, settings: { maxLossSeconds: MAX_LOSS_SECONDS }, save };
 }
 
-/** Waits until the host is lost, and gives the time of the guest's last answer there. */
-async function lossOf(trial: Trial, host: HostView, guest: Guest): Promise<number> {
+/**
+ * Waits until the guest's VM is lost or on another host. Returns the time of the guest's last answer on the old host.
+ */
+async function waitForLoss(trial: Trial, host: HostView, guest: Guest): Promise<number> {
   let answeredAtMs = performance.now();
-  await until(trial, guest, `you to cut ${host.name} off`, new Deadline(USER_MS), async ({ phase, hostName }) => {
+  await waitForVm(trial, guest, `you to cut ${host.name} off`, new Deadline(USER_MS), async ({ phase, hostName }) => {
     if (phase === 'lost' || hostName !== host.name) return true;
     try {
-      await guest.ask('boot', new Deadline(LOOK_MS));
+      await guest.ask('boot', new Deadline(POLL_MS));
       answeredAtMs = performance.now();
     } catch (error) {
       if (!isClusterError(error)) throw error;
@@ -119,15 +127,18 @@ async function lossOf(trial: Trial, host: HostView, guest: Guest): Promise<numbe
 }
 
 /** Waits until a lost host is back, because only it can delete what the test has left there. */
-export async function returnOf({ context, checks }: Trial, { name }: HostView): Promise<void> {
+export async function waitForReturn({ context, checks }: Trial, { name }: HostView): Promise<void> {
   const waitStatus = () => ({ what: `${name} to come back`, show: `n3xctl host show ${name}` });
   const check = async () => (await isReachable(context, name)) || undefined;
   if (await check().catch(() => undefined)) return;
   checks.instruct(`bring ${name} back now`);
-  await pollWithProgress(context, new Deadline(USER_MS), waitStatus, check, { pauseMs: LOOK_MS });
+  await pollWithProgress(context, new Deadline(USER_MS), waitStatus, check, { pauseMs: POLL_MS });
 }
 
-/** Runs a guest on a host, has the user cut that host off, and asks the guest on its new host. */
+/**
+ * Runs a guest on a host, asks the user to cut that host off, and checks that the guest answers on another host with
+ * its data.
+ */
 export async function checkFailover(trial: Trial, host: HostView): Promise<Outcome> {
   const { context, checks, guests } = trial;
   const { pool, settings, save } = bestPool(trial, host);
@@ -140,7 +151,7 @@ export async function checkFailover(trial: Trial, host: HostView): Promise<Outco
   const harm = harmOf(cluster, cluster.hosts.find(({ id }) => id === host.id) ?? host, 1);
   if (harm !== undefined) return failed(harm);
   checks.instruct(`cut the power or the network of ${host.name} now`);
-  const lostAtMs = await lossOf(trial, host, guest);
+  const lostAtMs = await waitForLoss(trial, host, guest);
   context.restartClock();
   try {
     if (guest.vm.phase !== 'lost' && (await isReachable(context, host.name)))
@@ -154,7 +165,13 @@ export async function checkFailover(trial: Trial, host: HostView): Promise<Outco
       }
       return phase === 'running' && hostName !== host.name;
     };
-    const { hostName } = await until(trial, guest, 'the failover', context.deadline(WAIT_TIMEOUT_MS), runsElsewhere);
+    const { hostName } = await waitForVm(
+      trial,
+      guest,
+      'the failover',
+      context.deadline(WAIT_TIMEOUT_MS),
+      runsElsewhere,
+    );
     const found = await guest.askWord('read');
     const outageMs = Math.round(performance.now() - lostAtMs);
     if (written !== undefined && found !== written) return failed(`the guest has different data on ${hostName}`);

@@ -1,4 +1,6 @@
-/** Asks a test guest over its serial console, which needs no network. `guest-init.sh` has the requests. */
+/**
+ * Sends requests to a test guest over its serial console, which needs no network. `guest-init.sh` defines the requests.
+ */
 import { randomBytes } from 'node:crypto';
 import type { Duplex } from 'node:stream';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -29,8 +31,9 @@ export class GuestConsole {
   }
 
   /**
-   * The words of the guest's answer. Rejects with `N3xError` if the request fails there, or gets no answer in time.
-   * `onSilence` runs before each repeat, and may end the wait by rejecting.
+   * Sends a request, repeats it until the guest answers, and returns the answer split into words. Rejects with
+   * `N3xError` if the request fails in the guest, or gets no answer in time. `onSilence` runs before each repeat, and
+   * may end the wait by rejecting.
    */
   async ask(request: string, deadline: Deadline, onSilence?: () => Promise<void>): Promise<string[]> {
     const { interrupted } = this.#context.terminal;
@@ -61,7 +64,10 @@ export class GuestConsole {
     this.#stream = undefined;
   }
 
-  /** Gives why the console cannot be opened, after a colon. Empty if the line was sent. */
+  /**
+   * Sends a line, and opens the console first if necessary. Returns an empty string on success, or else `: REASON` to
+   * append to an error message.
+   */
   async #send(line: string): Promise<string> {
     if (this.#silentRepeats >= SILENT_REPEATS) this.close();
     try {

@@ -12,7 +12,10 @@ export interface GuestImage {
   readonly firmware: 'uefi' | 'bios';
 }
 
-/** Writes the image into a directory. Rejects with `N3X_REFUSED` and what this machine lacks. */
+/**
+ * Builds the image in `directory`. On failure, rejects with `N3X_REFUSED` and the script's reason, such as a missing
+ * tool.
+ */
 export function makeGuestImage(
   { env }: Terminal,
   directory: string,

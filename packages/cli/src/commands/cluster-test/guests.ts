@@ -1,4 +1,4 @@
-/** The VMs of a cluster test. */
+/** Creates, controls and deletes the VMs of a cluster test. */
 import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { ROOT_VOLUME } from '@n3x/core/model/vm/boot-limits';
@@ -59,7 +59,7 @@ export class Guest {
     return { name: this.vm.name };
   }
 
-  /** Sends a request of `guest-init.sh`, and gives the words of the answer. */
+  /** Sends a request that `guest-init.sh` defines, and returns the answer split into words. */
   ask(request: string, deadline = this.#deadline): Promise<string[]> {
     return this.#console.ask(request, deadline, () => this.#throwIfEnded());
   }
@@ -70,7 +70,7 @@ export class Guest {
     return word;
   }
 
-  /** Waits until it is ready. `vm` is its state after the request that starts it. */
+  /** Waits until the guest is ready, and records the boot time. `vm` is the VM as the start request returned it. */
   async boots(vm: VmView): Promise<void> {
     const began = performance.now();
     this.vm = await waitForVm(this.#context, { goal: 'running', vm, deadline: this.#deadline });
@@ -89,7 +89,9 @@ export class Guest {
     this.vm = await waitForVm(this.#context, { goal: 'stopped', vm, deadline: this.#deadline });
   }
 
-  /** Waits until its DRBD volumes are in sync, and gives their second host. Undefined without such volumes. */
+  /**
+   * Waits until the guest's DRBD volumes are in sync, and returns their second host. Undefined without such volumes.
+   */
   async peer(): Promise<string | undefined> {
     const peers = () => (this.vm.volumes ?? []).flatMap(({ mirror }) => mirror?.peer ?? []);
     const waitStatus = () => ({ what: 'its mirrors to be in sync', show: 'n3xctl volume list' });
@@ -100,7 +102,7 @@ export class Guest {
     return peers()[0]?.host;
   }
 
-  /** Moves it, live if that is possible. Gives the reason if it has moved offline. */
+  /** Migrates the guest, live if possible. Returns the reason if it migrated offline, and otherwise undefined. */
   async migrate(host: string): Promise<string | undefined> {
     this.hangUp();
     const { vm } = await this.#context.call('migrateVm', { params: this.params, body: { host } });
@@ -114,7 +116,10 @@ export class Guest {
     this.#console.close();
   }
 
-  /** Deletes it, to free its memory. If that fails, the clean-up at the end tries again and tells. */
+  /**
+   * Deletes the VM to free its memory. Errors from the cluster are ignored: the final clean-up tries again and reports
+   * them.
+   */
   async discard(): Promise<void> {
     this.hangUp();
     if (this.#context.terminal.interrupted.aborted) return;
@@ -164,7 +169,10 @@ export class Guests {
   #lastNumber: number;
   #hasImage = false;
 
-  /** Without the file of the image, it makes only NixOS guests. An earlier test may have left names up to `lastNumber`. */
+  /**
+   * Without `imageFile`, only NixOS guests can be created. An earlier test may have left names with numbers up to
+   * `lastNumber`.
+   */
   constructor(context: Context, imageFile: GuestImage | undefined, lastNumber: number) {
     this.#imageNumber = lastNumber + 1;
     this.#lastNumber = lastNumber;
@@ -178,7 +186,7 @@ export class Guests {
     return testName(this.#lastNumber);
   }
 
-  /** Takes charge of a VM. */
+  /** Wraps an existing VM as a guest of this test. */
   adopt(vm: VmView): Guest {
     const guest = new Guest(this.#context, vm);
     this.#all.push(guest);
@@ -193,13 +201,13 @@ export class Guests {
     this.#hasImage = true;
     const spec = { ...specOf(place, localTestName(this.#imageNumber), this.#imageFile), ...more };
     const guest = await this.#create({ name: this.nextName(), spec, power: 'stopped' });
-    return await this.#placed(guest, place.host, () => guest.start());
+    return await this.#placeAndBoot(guest, place.host, () => guest.start());
   }
 
   /** Boots a VM whose spec has manual placement. */
   async bootOn(host: string, request: VmCreateRequest): Promise<Guest> {
     const guest = await this.#create(request);
-    return await this.#placed(guest, host, () => guest.boots(guest.vm));
+    return await this.#placeAndBoot(guest, host, () => guest.boots(guest.vm));
   }
 
   /** Closes all consoles. */
@@ -211,8 +219,11 @@ export class Guests {
     return this.adopt((await this.#context.call('createVm', { body })).vm);
   }
 
-  /** A host that does not fit refuses at once, with the reason. A pinned VM would wait for it, and could not migrate. */
-  async #placed(guest: Guest, host: string, boot: () => Promise<void>): Promise<Guest> {
+  /**
+   * Places the guest on `host` and boots it, or deletes it on failure. Manual placement fails at once, with a reason,
+   * if the host does not fit. A pinned VM would wait instead, and could not migrate.
+   */
+  async #placeAndBoot(guest: Guest, host: string, boot: () => Promise<void>): Promise<Guest> {
     try {
       guest.vm = (await this.#context.call('placeVm', { params: guest.params, body: { host } })).vm;
       await boot();

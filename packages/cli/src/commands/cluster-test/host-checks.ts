@@ -47,7 +47,8 @@ async function checkSnapshot({ context }: Trial, { can }: PoolView, guest: Guest
 }
 
 async function checkBackup({ context, guests }: Trial, place: Place, target: string, guest: Guest): Promise<Outcome> {
-  // The test would wait for such a job, and its restore would call off a scheduled check.
+  // Skip the check while another job uses the target. The test would have to wait for that job, and its restore would
+  // cancel a scheduled check.
   const { items: jobs } = await context.call('listBackupJobs', { query: {} });
   const other = jobs.find((one) => [one.target, one.source].includes(target) && one.endedAtMs === undefined);
   if (other !== undefined) return skipped(`a ${other.type} job is using the target: repeat the test later`);
@@ -97,7 +98,7 @@ class PoolChecks {
     this.#place = { host: host.name, pool: pool.name };
   }
 
-  /** Gives whether the guest has booted. */
+  /** Returns whether the guest booted. */
   boot(): Promise<boolean> {
     return this.#check({ check: 'boot', pool: this.#pool.name }, async (guest) => {
       await guest.ask('boot');
@@ -107,7 +108,7 @@ class PoolChecks {
 
   async kvm(): Promise<void> {
     const subject = { host: this.#host.name, check: 'kvm' } as const;
-    await this.#trial.checks.run(subject, async () => checkKvm(this.#trial, this.#host, await this.#running()));
+    await this.#trial.checks.run(subject, async () => checkKvm(this.#trial, this.#host, await this.#ensureGuest()));
   }
 
   async storage(): Promise<void> {
@@ -128,7 +129,7 @@ class PoolChecks {
     }
   }
 
-  /** It comes last, because the guest then runs on another host. */
+  /** Checks migration. Call this last, because the guest ends up on another host. */
   async migration(): Promise<void> {
     if (!this.#wants('migration')) return;
     const subject = { check: 'migration', pool: this.#pool.name } as const;
@@ -150,7 +151,8 @@ class PoolChecks {
     return this.#trial.scope.parts.includes(part);
   }
 
-  async #running(): Promise<Guest> {
+  /** Returns the shared guest, and boots one if there is none. */
+  async #ensureGuest(): Promise<Guest> {
     this.#guest ??= await this.#trial.guests.boot(this.#place);
     return this.#guest;
   }
@@ -161,7 +163,9 @@ class PoolChecks {
 
   async #check(subject: Omit<Subject, 'host'>, check: (guest: Guest) => Promise<Outcome>): Promise<boolean> {
     const { checks } = this.#trial;
-    const hasPassed = await checks.run({ host: this.#host.name, ...subject }, async () => check(await this.#running()));
+    const hasPassed = await checks.run({ host: this.#host.name, ...subject }, async () =>
+      check(await this.#ensureGuest()),
+    );
     if (!hasPassed) await this.discard();
     return hasPassed;
   }
@@ -175,22 +179,23 @@ export function checksHosts(parts: readonly Part[]): boolean {
 /** Checks each pool of a host. KVM and backups are checked once, with the first pool that works for them. */
 export async function checkHost(trial: Trial, host: HostView): Promise<void> {
   const { scope, checks } = trial;
-  let lacksKvmCheck = true;
-  let lacksBackupCheck = true;
+  let needsKvmCheck = true;
+  let needsBackupCheck = true;
   for (const pool of poolsOf(scope, host)) {
     const obstacle = poolObstacle(host, pool);
     if (obstacle !== undefined) {
       checks.add({ host: host.name, check: 'disk', pool: pool.name }, obstacle);
       continue;
     }
-    const ofPool = new PoolChecks(trial, host, pool);
-    if (!(await ofPool.boot())) continue;
-    if (lacksKvmCheck) await ofPool.kvm();
-    lacksKvmCheck = false;
-    await ofPool.storage();
-    if (lacksBackupCheck && ofPool.hasSnapshots) await ofPool.backups();
-    lacksBackupCheck &&= !ofPool.hasSnapshots;
-    await ofPool.migration();
-    await ofPool.discard();
+    const poolChecks = new PoolChecks(trial, host, pool);
+    if (!(await poolChecks.boot())) continue;
+    // Check KVM only with the first pool that boots.
+    if (needsKvmCheck) await poolChecks.kvm();
+    needsKvmCheck = false;
+    await poolChecks.storage();
+    if (needsBackupCheck && poolChecks.hasSnapshots) await poolChecks.backups();
+    needsBackupCheck &&= !poolChecks.hasSnapshots;
+    await poolChecks.migration();
+    await poolChecks.discard();
   }
 }

@@ -1,9 +1,11 @@
-/** A process that cleans up after a cluster test if n3xctl is killed. */
+/** The janitor: a detached process that cleans up after a cluster test if n3xctl is killed. */
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import type { Context } from '../../invocation/context.ts';
 
-/** A line on its input dismisses it. The end of its input without a line means that n3xctl has died. */
+/**
+ * The janitor exits without cleaning up when it reads a line. End of input without a line means that n3xctl has died.
+ */
 const SCRIPT = 'read -r _ && exit; rm -rf "$1"; shift; exec "$@"';
 
 /** The n3xctl of this installation, or else the one on PATH. */
@@ -12,7 +14,10 @@ function ownCommand(): string[] {
   return own.endsWith('.mjs') && existsSync(own) ? [process.execPath, own] : ['n3xctl'];
 }
 
-/** Starts it in a session of its own. It takes over the lock of `holder`, and deletes `scratch`. Disposal dismisses it. */
+/**
+ * Starts the janitor in a separate session. If n3xctl dies, the janitor deletes `scratch` and runs the clean-up under
+ * the lock of `holder`. Disposing of the result stops the janitor.
+ */
 export function startJanitor({ terminal, options }: Context, holder: string, scratch: string): Disposable {
   const cluster = [
     ...(options.socket === undefined ? [] : ['--socket', options.socket]),

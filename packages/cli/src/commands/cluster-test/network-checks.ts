@@ -28,7 +28,10 @@ interface Server extends Member {
   readonly sample: string;
 }
 
-/** What a host says about its bridge, its trunk and its packets to the other tested hosts. */
+/**
+ * Checks a host's link to the network, from what the host reports about its bridge, its trunk and its paths to the
+ * other tested hosts.
+ */
 async function checkLink(
   { context, scope }: Trial,
   { name: network, spec }: Network,
@@ -41,8 +44,8 @@ async function checkLink(
       : bridgeProblem(host.facts?.bridges, bridge);
   if (lack) return failed(`${lack.why}: ${lack.wayOut}`);
   const found = await context.call('checkNetwork', { params: { name: host.name, network }, pinned: true });
-  const ways = found.items.filter(({ to }) => scope.hosts.some((one) => one.name === to && !hostObstacle(one)));
-  const broken = Map.groupBy(ways, ({ problem }) => problem);
+  const paths = found.items.filter(({ to }) => scope.hosts.some((one) => one.name === to && !hostObstacle(one)));
+  const broken = Map.groupBy(paths, ({ problem }) => problem);
   broken.delete('');
   const problems = [
     ...[host.facts?.firewall ?? [], host.facts?.shaping ?? [], found.problems].flat(),
@@ -50,11 +53,11 @@ async function checkLink(
   ];
   if (problems.length > 0) return failed(problems.join('; '));
   if (bridge !== undefined) return ok(`has the ${bridgeText(bridge, spec.link ?? {})}`);
-  return ok(ways.length === 0 ? 'is set up' : `reaches the other hosts with packets of ${ways[0]?.bytes} bytes`);
+  return ok(paths.length === 0 ? 'is set up' : `reaches the other hosts with packets of ${paths[0]?.bytes} bytes`);
 }
 
 /** Boots a guest on the network. Rejects if it gets no address. */
-async function join({ guests, scope }: Trial, network: Network, host: HostView): Promise<Member> {
+async function bootMember({ guests, scope }: Trial, network: Network, host: HostView): Promise<Member> {
   const [pool] = plainPools(scope, host);
   if (pool === undefined)
     throw new N3xError(ERROR_CODES.refused, 'this check needs a working pool that is not mirrored');
@@ -98,7 +101,10 @@ async function checkTraffic(network: Network, from: Member, to: Server): Promise
   return ok(details, { networkBytesPerSecond, largestPacket: from.mtu });
 }
 
-/** Moves a guest along some hosts, while another pings it. It ends on another host than that guest, so switches must follow. */
+/**
+ * Migrates a guest along `route` while `watcher` pings it. The route ends on a different host from the watcher's, so
+ * the switches must learn the guest's new location.
+ */
 async function checkMigration(
   network: Network,
   moved: Member,
@@ -116,12 +122,15 @@ async function checkMigration(
   return ok(`live to ${route.join(' and back to ')}, and pings waited up to ${pauseMs} ms`, { pauseMs });
 }
 
-/** The hosts to which a guest moves: a third one, or else the server's and its own again. Empty if none has its pool. */
+/**
+ * Returns the hosts to which the guest migrates: a third host, or else the server's host and back. Empty if none of
+ * them has the guest's pool.
+ */
 function routeOf(scope: Scope, moved: Member, server: Member, others: readonly HostView[]): string[] {
-  const takes = (host: HostView) => host !== moved.host && plainPools(scope, host).includes(moved.pool);
-  const third = others.find(takes);
+  const canTake = (host: HostView) => host !== moved.host && plainPools(scope, host).includes(moved.pool);
+  const third = others.find(canTake);
   if (third !== undefined) return [third.name];
-  return takes(server.host) ? [server.host.name, moved.host.name] : [];
+  return canTake(server.host) ? [server.host.name, moved.host.name] : [];
 }
 
 /** Why the guests of the test cannot use a network. */
@@ -131,11 +140,14 @@ function whyWithoutGuests({ spec: { rules, open, link } }: Network): string | un
   return isClosed ? 'its firewall rules keep the guests of the test apart' : undefined;
 }
 
-/** Undefined if the host gives it no address. */
+/**
+ * Boots the server guest on `host`, as a check. Returns undefined if that fails, for example because the guest gets no
+ * address.
+ */
 async function startServer(trial: Trial, network: Network, host: HostView): Promise<Server | undefined> {
   let server: Server | undefined;
   await trial.checks.run({ host: host.name, check: 'network', network: network.name }, async () => {
-    const member = await join(trial, network, host);
+    const member = await bootMember(trial, network, host);
     server = { ...member, sample: await member.guest.askWord('serve') };
     return ok(`a guest has the address ${member.address}`);
   });
@@ -145,17 +157,17 @@ async function startServer(trial: Trial, network: Network, host: HostView): Prom
 /** Checks a guest on each host against the server. The last one also migrates. */
 async function checkClients(trial: Trial, network: Network, server: Server, hosts: readonly HostView[]): Promise<void> {
   const { scope, checks } = trial;
-  const sound: HostView[] = [];
+  const passedHosts: HostView[] = [];
   for (const host of hosts) {
     const subject = { host: host.name, network: network.name };
     let member: Member | undefined;
     const hasPassed = await checks.run({ ...subject, check: 'network' }, async () => {
-      member = await join(trial, network, host);
+      member = await bootMember(trial, network, host);
       return await checkTraffic(network, member, server);
     });
-    if (hasPassed) sound.push(host);
+    if (hasPassed) passedHosts.push(host);
     const moved = hasPassed && host === hosts.at(-1) && scope.parts.includes('migration') ? member : undefined;
-    const route = moved === undefined ? [] : routeOf(scope, moved, server, sound);
+    const route = moved === undefined ? [] : routeOf(scope, moved, server, passedHosts);
     if (moved !== undefined && route.length > 0) {
       await checks.run({ ...subject, check: 'migration' }, () => checkMigration(network, moved, server, route));
     }
@@ -163,7 +175,7 @@ async function checkClients(trial: Trial, network: Network, server: Server, host
   }
 }
 
-/** Checks the links of all hosts, and then a guest on each host with a sound link. Only two guests run at a time. */
+/** Checks the links of all hosts, and then a guest on each host whose link works. Only two guests run at a time. */
 export async function checkNetwork(trial: Trial, network: Network): Promise<void> {
   const { scope, checks } = trial;
   const subject = (host: HostView) => ({ host: host.name, network: network.name });

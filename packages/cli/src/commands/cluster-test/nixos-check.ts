@@ -11,7 +11,7 @@ import { type Guest, TEST_PRIORITY } from './guests.ts';
 import { failed, type Outcome, ok, secondsText } from './results.ts';
 import type { Trial } from './trial.ts';
 
-/** The file with the private ssh key of this test. */
+/** Returns the path of the test's private ssh key, and generates the key on first use. */
 async function sshKey({ context, scratch }: Trial): Promise<string> {
   const path = join(scratch, 'key');
   if (existsSync(path)) return path;

@@ -1,4 +1,7 @@
-/** The report of a cluster test, for others to read. It has no secret, and stand-ins for names and addresses. */
+/**
+ * Builds the report of a cluster test for sharing. Secrets are removed, and names and addresses are replaced by
+ * placeholders (stand-ins).
+ */
 import type { HostView } from '@n3x/core/api/schemas';
 import { Redactor } from '@n3x/core/base/redaction';
 import { StandIns } from '../../output/stand-ins.ts';
@@ -10,7 +13,7 @@ import { ownVersion } from '../general/version.ts';
 import { type Result, resultsText } from './results.ts';
 import type { Scope } from './scope.ts';
 
-/** Words of a repository's address that say only its kind. */
+/** Parts of a repository's address that only name its protocol, and so need no placeholder. */
 const REPOSITORY_KINDS = /^(?:sftp|s3|rest|https?)$/;
 
 function standInsOf({ cluster, networks, targets }: Scope): StandIns {

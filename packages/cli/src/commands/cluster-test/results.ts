@@ -25,8 +25,8 @@ export interface Subject {
   readonly target?: string;
 }
 
-/** The figures of a check. */
-export type Figures = Readonly<
+/** The measurements of a check. */
+export type Measurements = Readonly<
   Partial<
     Record<
       | 'bootMs'
@@ -45,14 +45,14 @@ export type Figures = Readonly<
 export interface Outcome {
   readonly result: 'ok' | 'failed' | 'skipped';
   readonly details: string;
-  readonly figures?: Figures;
+  readonly figures?: Measurements;
 }
 
 /** One row of the table. */
 export type Result = Subject & Outcome;
 
 /** A check that has passed. */
-export function ok(details: string, figures?: Figures): Outcome {
+export function ok(details: string, figures?: Measurements): Outcome {
   return { result: 'ok', details, ...(figures && { figures }) };
 }
 

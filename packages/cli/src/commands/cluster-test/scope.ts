@@ -28,15 +28,19 @@ export interface Scope {
   readonly cluster: ClusterStatus;
   readonly hosts: readonly HostView[];
   readonly pools: readonly string[];
-  /** Only those whose guests n3x connects. */
+  /** Only the networks that have a link (bridge, VLAN or VXLAN). */
   readonly networks: readonly Network[];
   readonly targets: readonly TargetView[];
   readonly parts: readonly Part[];
   readonly flags: ScopeFlags;
 }
 
-/** The named objects, or all without names. Throws for an unknown name. */
-function chosen<T extends { readonly name: string }>(flag: string, all: readonly T[], names?: readonly string[]): T[] {
+/** Returns the objects that `names` selects, or all if it is undefined. Throws for an unknown name. */
+function selectByName<T extends { readonly name: string }>(
+  flag: string,
+  all: readonly T[],
+  names?: readonly string[],
+): T[] {
   const known = [...new Set(all.map(({ name }) => name))];
   const unknown = names?.find((name) => !known.includes(name));
   if (unknown !== undefined) {
@@ -46,7 +50,7 @@ function chosen<T extends { readonly name: string }>(flag: string, all: readonly
   return all.filter(({ name }) => names?.includes(name) ?? true);
 }
 
-/** Two checks run only on request. Throws `UsageError`. */
+/** Returns the parts to run. `nixos` and `failover` run only on request. Throws `UsageError`. */
 function partsOf({ only, nixos, failover }: ScopeFlags): Part[] {
   const named = only?.split(',').map((word) => parseChoice('--only', word, TEST_PARTS));
   if (named?.includes('failover') && failover === undefined)
@@ -60,15 +64,15 @@ export async function readScope(context: Context, flags: ScopeFlags): Promise<Sc
   const parts = partsOf(flags);
   const cluster = await context.call('getCluster');
   const [networks, targets] = await Promise.all([context.call('listNetworks'), context.call('listBackupTargets')]);
-  const hosts = chosen('--host', cluster.hosts, flags.host);
+  const hosts = selectByName('--host', cluster.hosts, flags.host);
   const pools = hosts.flatMap((host) => host.pools);
   const connected = networks.items.filter(({ spec }) => spec.link !== undefined);
   return {
     cluster,
     hosts,
-    pools: chosen('--pool', pools, flags.pool).map(({ name }) => name),
-    networks: chosen('--network', connected, flags.network),
-    targets: chosen('--target', targets.items, flags.target),
+    pools: selectByName('--pool', pools, flags.pool).map(({ name }) => name),
+    networks: selectByName('--network', connected, flags.network),
+    targets: selectByName('--target', targets.items, flags.target),
     parts,
     flags,
   };

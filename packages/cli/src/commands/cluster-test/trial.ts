@@ -1,4 +1,4 @@
-/** What all checks of a cluster test work with. */
+/** The state that all checks of a cluster test share. */
 import type { Context } from '../../invocation/context.ts';
 import type { Checks } from './checks.ts';
 import type { Guests } from './guests.ts';

@@ -1,4 +1,4 @@
-/** `cluster test`: tries the cluster with small VMs of its own, and asks their guests. */
+/** `cluster test`: tests the cluster by running small VMs on it and querying their guests. */
 import { randomBytes } from 'node:crypto';
 import { access, constants, mkdtemp, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -13,7 +13,7 @@ import { printable } from '../../sdk/texts/printable.ts';
 import { defaultHolder } from '../lock/claim.ts';
 import { Checks } from './checks.ts';
 import { checkProject, cleanUp, createProject, hasProject } from './clean-up.ts';
-import { checkFailover, failoverHost, returnOf } from './failover-check.ts';
+import { checkFailover, failoverHost, waitForReturn } from './failover-check.ts';
 import { type GuestImage, makeGuestImage } from './guest-image.ts';
 import { Guests } from './guests.ts';
 import { checkHost, checksHosts } from './host-checks.ts';
@@ -32,7 +32,7 @@ import { workContext } from './work-context.ts';
 export interface TestFlags extends ScopeFlags {
   readonly report: string;
   readonly clean?: true;
-  /** For n3x's own tests: the firmware is half of an emulated boot with UEFI. */
+  /** For n3x's own tests: boots with BIOS, because the UEFI firmware takes half of the time of an emulated boot. */
   readonly bios?: true;
   /** Set by the janitor: the holder of the killed test's lock. */
   readonly holder?: string;
@@ -41,7 +41,7 @@ export interface TestFlags extends ScopeFlags {
 /** Default time limits of a check, of a check that builds a NixOS guest, and of each step of the clean-up. */
 const TIMEOUTS = { check: '5m', nixos: '30m', cleanUp: '2m' } as const;
 
-/** Cleans up until `signal` aborts. Gives the error that says what stays. */
+/** Cleans up, unless `signal` aborts first. Returns an error that says what remains, or undefined on success. */
 async function tryCleanUp(user: Context, signal: AbortSignal): Promise<CommandFailure | undefined> {
   const context = workContext(user, { timeout: TIMEOUTS.cleanUp, signal: () => signal });
   try {
@@ -108,11 +108,11 @@ async function runChecks(trial: Trial): Promise<void> {
     checks.announce(`testing a NixOS guest on ${host.name}`);
     await checks.run({ host: host.name, check: 'nixos' }, () => checkNixos(trial, host));
   }
-  const lost = failoverHost(scope);
-  if (lost === undefined) return;
-  checks.announce(`testing the failover of ${lost.name}`);
-  await checks.run({ host: lost.name, check: 'failover' }, () => checkFailover(trial, lost));
-  await returnOf(trial, lost);
+  const hostToFail = failoverHost(scope);
+  if (hostToFail === undefined) return;
+  checks.announce(`testing the failover of ${hostToFail.name}`);
+  await checks.run({ host: hostToFail.name, check: 'failover' }, () => checkFailover(trial, hostToFail));
+  await waitForReturn(trial, hostToFail);
 }
 
 /** How a test has ended. `error` is what has stopped it, or its clean-up. */
@@ -136,7 +136,7 @@ async function runTest(user: Context, scope: Scope, holder: string, firmware: Gu
   const { context } = checks;
   if (await hasProject(user)) {
     checks.announce('cleaning up after an earlier test');
-    // What stays does not hinder this test, whose own clean-up tells of it.
+    // Ignore a failure: leftovers do not hinder this test, and its final clean-up reports them.
     await tryCleanUp(user, stops);
   }
   context.restartClock();
@@ -172,6 +172,7 @@ export async function test(context: Context, _: readonly string[], flags: TestFl
   await checkReportPath(path);
   const scope = await readScope(context, flags);
   refuseEmpty(scope);
+  // Called only to refuse an unsuitable `--failover` host before anything is created.
   failoverHost(scope);
   await checkProject(context);
   using _exit = context.terminal.delayExit?.();

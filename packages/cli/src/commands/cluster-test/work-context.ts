@@ -5,7 +5,7 @@ import { Context } from '../../invocation/context.ts';
 export interface WorkSettings {
   /** The default of `--timeout`. */
   readonly timeout: string;
-  /** Gives the signal that ends the current waits, in the place of Ctrl-C. */
+  /** Returns the signal that ends the current waits, instead of Ctrl-C. */
   readonly signal: () => AbortSignal;
   /** Where ssh remembers the keys of guests. */
   readonly stateDirectory?: string;

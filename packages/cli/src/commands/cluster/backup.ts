@@ -1,4 +1,4 @@
-/** Backups of the cluster's state: made, and looked at. */
+/** `cluster backup` and `cluster verify-backup`: write and check a backup of the cluster's state. */
 
 import { createReadStream } from 'node:fs';
 import { open, readlink, rename, rm, stat } from 'node:fs/promises';
@@ -14,7 +14,7 @@ import { ConnectionError } from '../../sdk/errors/connection-error.ts';
 import { reasonOf } from '../../sdk/errors/file-error.ts';
 import { formatAge, formatTime } from '../../sdk/texts/age.ts';
 
-/** How long, in ms, a backup may take when `--timeout` does not say. */
+/** Default time limit in ms for a backup. */
 const BACKUP_MS = 600_000;
 
 /** What is shown of a backup. */
@@ -38,12 +38,12 @@ async function show(context: Context, view: BackupView, done: string): Promise<v
   await context.show(view, { names: [view.file], text: () => fields });
 }
 
-/** Links that are followed from one path. */
+/** Maximum number of symbolic links that are followed from one path. */
 const LINKS_MAX = 40;
 
 /**
- * Where a backup belongs. A link stays, and what it points to is replaced. Pipes and devices are written to and never
- * replaced.
+ * Resolves symbolic links in the output path, so that the link's target is replaced and the link stays. `replace` is
+ * false for pipes and devices, which are written to directly.
  */
 async function destination(named: string): Promise<{ readonly path: string; readonly replace: boolean }> {
   let path = named;
@@ -62,7 +62,10 @@ async function destination(named: string): Promise<{ readonly path: string; read
   return { path, replace: found === undefined || found.isFile() };
 }
 
-/** Sends the backup to `write` and checks it on its way. Rejects with `ConnectionError` when it breaks off. */
+/**
+ * Downloads the backup, passes it to `write`, and verifies it meanwhile. Rejects with `ConnectionError` when the
+ * download breaks off.
+ */
 export async function receive(
   context: Context,
   name: string,
@@ -93,7 +96,7 @@ export async function receive(
   return { ...reader.end(), records: reader.records, bytes };
 }
 
-/** `cluster backup FILE`. The file is there whole or not at all; a `-` writes to standard output. */
+/** `cluster backup FILE`. The file is written atomically. `-` writes to standard output. */
 export async function backup(context: Context, [name = '']: readonly string[]): Promise<void> {
   if (name === '-') {
     const { stdout } = context.terminal;

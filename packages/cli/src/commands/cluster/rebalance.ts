@@ -1,4 +1,4 @@
-/** The verb that evens out the hosts. */
+/** `cluster rebalance`: plans and starts VM moves that even out the load of the hosts. */
 
 import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { planText } from '../../output/drain-text.ts';
@@ -30,7 +30,7 @@ export async function rebalance(
   const deadline = context.deadline(WAIT_TIMEOUT_MS);
   for (const { name, epoch } of options.wait ? moves : []) {
     const vm = await context.call('getVm', { deadline, params: { name } });
-    // A VM that was left out has no move. Another one may have reached its new host already.
+    // Skip a VM that was left out, and so has no move. A VM with a new epoch may already have reached its new host.
     if (vm.assignment === null || (vm.assignment.epoch === epoch && vm.moving === undefined)) continue;
     await waitForMove(context, { ...vm, assignment: { ...vm.assignment, epoch } }, deadline);
   }

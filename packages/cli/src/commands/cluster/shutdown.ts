@@ -1,4 +1,7 @@
-/** Powers all hosts off. It stores nothing, so the cluster comes back with its hosts. */
+/**
+ * `cluster shutdown`: powers all hosts off. It records nothing in the cluster's state, so the cluster resumes when its
+ * hosts boot again.
+ */
 import type { ClusterStatus, HostView } from '@n3x/core/api/schemas';
 import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
@@ -11,14 +14,14 @@ import { ConnectionError } from '../../sdk/errors/connection-error.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { isTransient, pollWithProgress } from '../../wait/poll.ts';
 
-/** Hosts or VMs named in one line. */
+/** Maximum number of hosts or VMs named in one line. */
 const SHOWN = 8;
 /** Time limit in ms for the list of VMs, which only a warning needs. */
 const LIST_MS = 3_000;
 /** Time in ms without a connection after which n3xd counts as gone. */
 const SILENCE_MS = 3_000;
 
-/** A power failure may have taken the quorum already. */
+/** Stale reads, because a power failure may already have cost the cluster its quorum. */
 const query = { consistency: 'stale' } as const;
 
 /** A host that can power off. */
@@ -36,7 +39,7 @@ export async function shutdown(
   options: { readonly yes?: true; readonly wait?: boolean },
 ): Promise<void> {
   context.refuseStale();
-  const { status, ready } = await check(context).catch(noneOff);
+  const { status, ready } = await check(context).catch(rethrowAsNoneOff);
   const { cluster, hosts, local } = status;
   const names = ready.map(({ host }) => host.name);
   const unreachable = hosts.map(({ name }) => name).filter((name) => !names.includes(name));
@@ -46,14 +49,15 @@ export async function shutdown(
   const warning = `This shuts down all guests of cluster ${cluster.name}, and powers off ${listed(names)}. n3x cannot power them on again.`;
   await agree(context, warning, cluster.name, options.yes === true);
 
-  // The voters keep the quorum while the others announce their shutdown. The answering host passes all orders on.
+  // Power off the learners first, so that the voters keep the quorum while those announce their shutdown. The answering
+  // host comes last, because it forwards all requests.
   const turnOf = ({ host }: Ready) => (host.id === local.hostId ? 2 : host.membership === 'learner' ? 0 : 1);
   const failures = new Map<string, string>();
   for (const turn of [0, 1, 2]) {
     const due = ready.filter((one) => turnOf(one) === turn);
     // The power may be running out, so a host that fails does not keep the others on.
-    const keep = ({ host }: Ready, error: unknown) => failures.set(host.name, printable(describeError(error)));
-    await Promise.all(due.map((one) => powerOff(context, one).catch((error: unknown) => keep(one, error))));
+    const recordFailure = ({ host }: Ready, error: unknown) => failures.set(host.name, printable(describeError(error)));
+    await Promise.all(due.map((one) => powerOff(context, one).catch((error: unknown) => recordFailure(one, error))));
   }
   if (failures.size > 0) {
     const off = names.filter((name) => !failures.has(name));
@@ -70,8 +74,8 @@ export async function shutdown(
   if (options.wait === true) await waitForSilence(context);
 }
 
-/** Throws an error from before the first order, and says that all hosts are still on. */
-function noneOff(error: unknown): never {
+/** Rethrows an error that occurred before any power-off request, and adds that all hosts are still on. */
+function rethrowAsNoneOff(error: unknown): never {
   if (error instanceof Error) error.message = `no host was powered off: ${error.message}`;
   throw error;
 }
@@ -99,7 +103,10 @@ async function check(context: Context): Promise<{ status: ClusterStatus; ready: 
   return { status, ready };
 }
 
-/** Names the VMs whose guests cannot shut down, and returns them. It never holds up the shutdown for long. */
+/**
+ * Warns of the VMs that will be frozen, so that their guests cannot shut down, and returns their names. It delays the
+ * shutdown only briefly.
+ */
 async function warnOfFrozen(context: Context, status: ClusterStatus, ready: readonly Ready[]): Promise<string[]> {
   // The status may still show a leader that has just lost its voters.
   const hasQuorum = ready.filter(({ host }) => host.membership === 'voter').length >= status.quorum.needed;
@@ -118,9 +125,9 @@ async function warnOfFrozen(context: Context, status: ClusterStatus, ready: read
   }
 }
 
-/** Gives the order. */
+/** Asks one host to power off. */
 async function powerOff(context: Context, { host: { name }, bootId }: Ready): Promise<void> {
-  // Each order has its own time, so that a short --timeout cannot end the shutdown halfway.
+  // Each request gets a separate time limit, so that a short --timeout cannot end the shutdown halfway.
   const deadline = new Deadline(REQUEST_TIMEOUT_MS);
   await context.call('powerOffHost', { deadline, params: { name }, body: { bootId }, pinned: true });
 }

@@ -1,4 +1,4 @@
-/** `cluster update-sources`. */
+/** `cluster update-sources`: updates the versions of nixpkgs and microvm.nix that the cluster builds guests with. */
 
 import { pinText, revisionText, SOURCE_NAMES } from '@n3x/core/model/cluster/source-text';
 import { SOURCE_ROLES, type SourceRole } from '@n3x/core/model/vm/built';
@@ -6,7 +6,7 @@ import type { Context } from '../../invocation/context.ts';
 import { parseWholeFlake } from '../../sdk/requests/flake-reference.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 
-/** Time limit in ms when `--timeout` does not say. The host may have to download nixpkgs. */
+/** Default time limit in ms. The host may have to download nixpkgs. */
 const UPDATE_TIMEOUT_MS = 900_000;
 
 /** `cluster update-sources`. */

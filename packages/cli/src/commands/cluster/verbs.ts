@@ -1,11 +1,11 @@
-/** The verbs of the cluster. */
+/** `cluster init`, `join`, `status`, `set` and `leave`. */
 
 import type { RouteResult } from '@n3x/core/api/routes';
 import { describeError, ERROR_CODES, isUnknownRoute, N3xError } from '@n3x/core/base/errors';
 import { parseToken } from '@n3x/core/join/token';
 import type { Context } from '../../invocation/context.ts';
 import { clusterText, withoutQuorumText } from '../../output/cluster-text.ts';
-import { CommandFailure, NO_QUORUM_WAYS } from '../../output/error-report.ts';
+import { CommandFailure, NO_QUORUM_ADVICE } from '../../output/error-report.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { parseClusterSettings } from '../../sdk/requests/cluster-settings.ts';
@@ -64,10 +64,13 @@ export async function join(
   await showMembership(context, 'joined', answer);
 }
 
-/** Time in ms for which the status waits for the coverage. */
+/** Time limit in ms for fetching the coverage. */
 const COVERAGE_MS = 3_000;
 
-/** What the death of a host would cost. The status must not fail for it. An older n3xd has no such route. */
+/**
+ * Fetches the coverage: a summary of what the loss of a host would cost. It never throws, so that `cluster status`
+ * still works. Returns undefined for an older n3xd without this route.
+ */
 async function coverageOf({ client }: Context): Promise<string | undefined> {
   try {
     const query = { consistency: 'stale' } as const;
@@ -80,14 +83,17 @@ async function coverageOf({ client }: Context): Promise<string | undefined> {
 /** Time limit in ms for asking a host about itself, after the command's own time is up. */
 const LOCAL_MS = 2_000;
 
-/** Throws the error. If the quorum is missing, its hint says what the VMs of the answering host do. */
+/**
+ * Rethrows the error. If the quorum is missing, adds a hint about what happens to the VMs of the answering host
+ * meanwhile.
+ */
 async function explainNoQuorum(context: Context, error: unknown): Promise<never> {
   if (!(error instanceof N3xError) || error.code !== ERROR_CODES.noQuorum) throw error;
   const asked = context.call('getLocal', { deadline: new Deadline(LOCAL_MS) });
   // Without an answer, the first error says enough.
   const meanwhile = await asked.then(withoutQuorumText, () => undefined);
   if (meanwhile === undefined) throw error;
-  const hint = `${meanwhile}; ${NO_QUORUM_WAYS}`;
+  const hint = `${meanwhile}; ${NO_QUORUM_ADVICE}`;
   throw new CommandFailure(error.code, error.message, { hint, details: { ...error.details } });
 }
 

@@ -44,7 +44,10 @@ async function makePlan(context: Context, files: Files, options: DiffOptions) {
   return { files, request, plan };
 }
 
-/** The plans of all collections. They have one id together, and a single plan keeps its own. */
+/**
+ * Makes a plan for each collection. The result's `id` is a hash of all plan ids, or the plan's own id if there is only
+ * one.
+ */
 async function makePlans(context: Context, options: DiffOptions, applies: boolean) {
   if (context.options.stale === true) throw new UsageError('a plan needs the current state: leave out --stale');
   const { flake, collection, guests = false } = options;
@@ -64,7 +67,8 @@ async function makePlans(context: Context, options: DiffOptions, applies: boolea
   }
   for (const { plan } of parts) checkMoves(plan, all);
   for (const [at, { unused }] of (ofFlake?.chosen ?? []).entries()) {
-    // The plan has such a note only if the value changes.
+    // Warn of options without effect, unless the plan already has a note on them. The plan has one only if the value
+    // changes.
     const noted = parts[at]?.plan.objects.filter(({ noteCodes }) => noteCodes?.includes('SizeFromFlake')) ?? [];
     for (const [object, text] of unused) {
       if (!noted.some(({ kind, name }) => object === `${kind} ${name}`)) context.tell(printable(text));
@@ -78,17 +82,17 @@ async function makePlans(context: Context, options: DiffOptions, applies: boolea
   }
   const ids = parts.map(({ plan }) => plan.id).join('');
   const id = parts.length === 1 ? ids : createHash('sha256').update(ids).digest('hex').slice(0, 14);
-  /** The document for programs, from one for each collection. */
+  /** Builds the structured output from the results of the collections. */
   const document = (collections: readonly object[]) => (ofFlake ? { id, collections, notCompared } : collections[0]);
   return { parts, id, document, names: parts.flatMap(({ plan }) => differing(plan)) };
 }
 
-/** An object that has moved to another collection of the flake must not be pruned from its old one. */
+/** Throws if the plan would prune an object that has moved to another collection of the flake. */
 function checkMoves({ objects }: PlanView, all: readonly Files[]): void {
   for (const { kind, name } of objects.filter(({ action }) => action === 'delete')) {
-    const heir = all.find(({ places }) => places.has(`${kind} ${name}`))?.collection;
-    if (heir === undefined) continue;
-    const message = `nothing was done, because --prune would delete ${kind} ${name}, which has moved to collection ${heir}: first apply with --take and without --prune`;
+    const newCollection = all.find(({ places }) => places.has(`${kind} ${name}`))?.collection;
+    if (newCollection === undefined) continue;
+    const message = `nothing was done, because --prune would delete ${kind} ${name}, which has moved to collection ${newCollection}: first apply with --take and without --prune`;
     throw new RefusedPlan(ERROR_CODES.refused, message);
   }
 }
@@ -97,7 +101,7 @@ function differing({ objects }: PlanView): string[] {
   return objects.flatMap(({ kind, name, action }) => (action === 'none' ? [] : `${kind}/${name}`));
 }
 
-/** Throws for the first refusal, with its place in the files. */
+/** Throws if the plan refuses an object. The error names the first such object, with its file and line. */
 function checkRefusals({ objects }: PlanView, { places }: Files): void {
   const [first, ...more] = objects.filter(({ action }) => action === 'refuse');
   if (first === undefined) return;
@@ -118,7 +122,10 @@ export async function diff(context: Context, _args: readonly string[], options: 
   if (names.length > 0) throw new ExitWith(EXIT_CODES.differs);
 }
 
-/** Asks at a terminal before a guest is interrupted. Scripts must confirm only if the whole collection is deleted. */
+/**
+ * Asks for confirmation before guests are interrupted or copies may be deleted. Without a terminal, confirmation is
+ * required only if the whole collection is deleted.
+ */
 async function confirm(context: Context, plan: PlanView, files: Files): Promise<void> {
   const interrupted = plan.objects.filter(
     ({ action, restarts, fields }) =>

@@ -11,8 +11,8 @@ import { printable } from '../../sdk/texts/printable.ts';
 const TOML_LINE = /^(?:\[\[?[a-z][\w.-]*\]\]?$|[\w.-]+ *=)/;
 const ALIAS_HINT = 'an alias works only within its document: to share settings, write the objects as one list';
 
-/** A document, or an item of a document that is a list. */
-export interface Found {
+/** One object from a file: a YAML document, or an item if the document is a list. */
+export interface ParsedObject {
   readonly value: unknown;
   /** `FILE:LINE` of a field, or of its nearest parent that exists. */
   place(steps?: readonly (string | number)[]): string;
@@ -49,7 +49,7 @@ function refuseToml(file: string, text: string): void {
 }
 
 /** The objects of a text. Throws `UsageError` with file and line. */
-export function documentsIn(file: string, text: string): Found[] {
+export function documentsIn(file: string, text: string): ParsedObject[] {
   const lineCounter = new LineCounter();
   const at = (offset: number): string => `${printable(file)}:${lineCounter.linePos(offset).line}`;
   const lineAt = (offset: number): string => text.split('\n')[lineCounter.linePos(offset).line - 1] ?? '';
@@ -70,7 +70,7 @@ export function documentsIn(file: string, text: string): Found[] {
   return documents.flatMap((document) => {
     const [warning] = document.warnings;
     if (warning !== undefined) throw refusal(warning);
-    const found = (value: unknown, ...prefix: number[]): Found => ({
+    const found = (value: unknown, ...prefix: number[]): ParsedObject => ({
       value,
       place: (steps = []) => at(offsetOf(document, [...prefix, ...steps])),
       line: (steps) => lineAt(offsetOf(document, [...prefix, ...steps])),

@@ -13,8 +13,11 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { vmNameIn } from '../../sdk/requests/project-name.ts';
 import { collectionFlag } from './files.ts';
 
-/** The fields in the order of the schema. A newer n3xd may send fields that this build does not know. */
-function written(object: Declaration, withDefaults: boolean): unknown {
+/**
+ * Prepares an object for the file: orders its fields as in the schema, and removes defaults unless `withDefaults` is
+ * set. A newer n3xd may send fields that this build does not know.
+ */
+function forExport(object: Declaration, withDefaults: boolean): unknown {
   const ordered = Object.assign({ kind: object.kind }, declarationSchema.safeParse(object).data ?? object);
   if (withDefaults) return ordered;
   // Without `power`, a later apply does not start a VM that somebody has stopped.
@@ -33,13 +36,19 @@ async function read(context: Context, project?: string) {
   };
 }
 
-/** Whether an object is an image that no other cluster could download. n3x forgets the query of a URL. */
+/**
+ * Whether an object is an image that no other cluster could download: an upload, or a URL with a query, which n3x does
+ * not keep.
+ */
 function hasNoSource(object: Declaration): boolean {
   const source = object.kind === 'image' ? object.source : undefined;
   return source?.type === 'upload' || (source?.type === 'url' && source.url.includes('?'));
 }
 
-/** The objects with the number of each VXLAN. For `auto`, another cluster would choose another one. */
+/**
+ * Replaces `vxlan: auto` by each network's actual VXLAN number, because another cluster would choose a different
+ * number.
+ */
 async function withVxlans(context: Context, objects: readonly Declaration[]): Promise<readonly Declaration[]> {
   if (!objects.some((one) => one.kind === 'network' && one.spec.link?.vxlan === 'auto')) return objects;
   const { items } = await context.call('listNetworks', { query: context.consistency });
@@ -67,7 +76,7 @@ export async function exportObjects(
     throw new N3xError(ERROR_CODES.notFound, `collection ${only} has no objects: ${others}`);
   }
   const chosen = answer.items.filter(({ collection }) => (only ?? collection) === collection);
-  // A file without one of its members would prune it.
+  // Leave out only images that belong to no collection. Applying a file that lacks a member would prune that member.
   const leftOut = chosen.filter(({ collection, object }) => collection === null && hasNoSource(object));
   const objects = chosen.flatMap((one) => (leftOut.includes(one) ? [] : one.object));
   if (leftOut.length > 0) {
@@ -102,12 +111,12 @@ export async function exportObjects(
     );
     return await context.show(undefined, { names, text: () => moduleText(collection, values), mark: answer });
   }
-  // In another project, a bare name would be read as one of that project.
+  // When another project is selected, `apply` would read a bare name as part of that project. So add `default.`.
   const inFile = (name: string): string => (vmNameIn(context.project, name) === name ? name : `default.${name}`);
   const documents = [
     ...(isPart ? [] : [{ collection: inFile(collection) }]),
     ...objects.map((object) => ({
-      ...Object(written(object, options.defaults === true)),
+      ...Object(forExport(object, options.defaults === true)),
       name: isNamedInProject(object.kind) ? inFile(object.name) : object.name,
     })),
   ];

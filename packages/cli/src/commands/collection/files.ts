@@ -1,7 +1,7 @@
 /** Reads the files of a collection. Every mistake is one line with its file and line number. */
 import { lstat, readdir, realpath, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { type Declaration, declarationSchema, firstTwins, isNamedInProject } from '@n3x/core/api/collection-routes';
+import { type Declaration, declarationSchema, firstDuplicate, isNamedInProject } from '@n3x/core/api/collection-routes';
 import { normalized } from '@n3x/core/api/normalize';
 import { pasteHint } from '@n3x/core/base/text-file';
 import { collectionNameSchema, DECLARED_MAX } from '@n3x/core/model/collection/collection';
@@ -13,16 +13,16 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { vmNameIn } from '../../sdk/requests/project-name.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { inputName, readText } from '../../terminal/text-input.ts';
-import { documentsIn, type Found } from './documents.ts';
+import { documentsIn, type ParsedObject } from './documents.ts';
 
 /** Maximum number of directory entries that one command looks at. */
 const ENTRIES_MAX = 10_000;
 /** Maximum size in bytes of all objects as JSON. The API takes 1 MiB. */
 const BYTES_MAX = 1_048_000;
-const OURS = /\.(ya?ml|json)$/i;
+const YAML_OR_JSON = /\.(ya?ml|json)$/i;
 
 /** Advice for values that YAML reads as another type than their author meant. */
-function wayOutOf({ mistyped }: Issue): string | undefined {
+function typeHint({ mistyped }: Issue): string | undefined {
   const { expected, value } = mistyped ?? {};
   if (expected === 'boolean') return 'write true or false';
   if (expected === 'string')
@@ -48,8 +48,12 @@ async function isSkipped(directory: string, name: string): Promise<boolean> {
   );
 }
 
-/** A failed `nix eval` prints nothing, also into a file of a directory. That must not count as a request to prune everything. */
-async function readDocuments({ terminal }: Context, file: string, isNamed: boolean): Promise<Found[]> {
+/**
+ * Reads the objects of one file, and throws if the file is empty. A failed `nix eval` leaves empty output, also in a
+ * file inside a directory, and that must not count as a request to prune everything. `isNamed`: the user named the file
+ * itself.
+ */
+async function readDocuments({ terminal }: Context, file: string, isNamed: boolean): Promise<ParsedObject[]> {
   const text = await readText(terminal, file, undefined, (loose) => documentsIn(file, loose));
   const documents = documentsIn(inputName(file), text);
   if (isNamed ? documents.length > 0 : text.trim() !== '') return documents;
@@ -68,7 +72,7 @@ async function listFiles(cwd: string, paths: readonly string[]): Promise<string[
     const kind = await stat(full);
     // A pipe, as from `<(nix eval)`, has no real path.
     if (!kind.isDirectory() && !kind.isFile()) return isNamed ? [path] : [];
-    if (kind.isFile() && !isNamed && !OURS.test(path)) return [];
+    if (kind.isFile() && !isNamed && !YAML_OR_JSON.test(path)) return [];
     const real = await realpath(full);
     if (seen.has(real)) return [];
     seen.add(real);
@@ -91,19 +95,23 @@ async function listFiles(cwd: string, paths: readonly string[]): Promise<string[
   return files;
 }
 
-function checked<Schema extends z.ZodType>(schema: Schema, { value, place, line: lineOf }: Found): z.output<Schema> {
+/** Validates an object against a schema. Throws `UsageError` with the file, the line and the first problem. */
+function checked<Schema extends z.ZodType>(
+  schema: Schema,
+  { value, place, line: lineOf }: ParsedObject,
+): z.output<Schema> {
   const parsed = schema.safeParse(value);
   if (parsed.success) return parsed.data;
   const issues = describeIssues(parsed.error, schema, value);
-  // A mistyped field is also a missing one, but the typo says more.
+  // A misspelt field is reported as both unknown and missing. Prefer "unknown", which shows the typo.
   const [first] = [...issues.filter(({ unknownField }) => unknownField), ...issues];
   const line = printable(issueLine(first === undefined ? [] : [first]));
-  const wayOut = first && (pasteHint(lineOf?.(first.steps) ?? '') ?? wayOutOf(first));
+  const wayOut = first && (pasteHint(lineOf?.(first.steps) ?? '') ?? typeHint(first));
   throw new UsageError(`${place(first?.steps)}: ${line}${wayOut === undefined ? '' : `: ${wayOut}`}`);
 }
 
-/** The same object with the selected project in one of its names. */
-function qualified(project: string, found: Found, field: string): Found {
+/** Returns the object with the name in `field` qualified by the selected project. */
+function qualified(project: string, found: ParsedObject, field: string): ParsedObject {
   const fields: Record<string, unknown> = Object(found.value);
   const name = fields[field];
   return typeof name === 'string' ? { ...found, value: { ...fields, [field]: vmNameIn(project, name) } } : found;
@@ -154,7 +162,7 @@ export async function readFiles(context: Context, paths: readonly string[], flag
       places.push(found.place(['name']));
     }
   }
-  const twins = firstTwins(objects);
+  const twins = firstDuplicate(objects);
   if (twins !== undefined) {
     const [first, second] = twins;
     throw new UsageError(

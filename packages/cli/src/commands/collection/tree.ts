@@ -1,4 +1,4 @@
-/** The verbs that keep a cluster in files. */
+/** Defines `diff`, `apply` and `export`, which manage a cluster's objects through files. */
 import { type Command, Option } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { repeated, verbsOf } from '../../verbs/verb.ts';
@@ -70,7 +70,7 @@ export function addCollections(program: Command, terminal: Terminal): void {
   program.command('__check-flake', { hidden: true }).action(async () => {
     await (await import('./flake/check.ts')).check(terminal);
   });
-  // n3xd runs this as the user for flakes.
+  // n3xd runs this under the user account that it uses for flakes.
   program.command('__read-flake', { hidden: true }).action(async () => {
     await (await import('./flake/answer.ts')).answer(terminal);
   });

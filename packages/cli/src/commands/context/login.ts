@@ -14,7 +14,7 @@ import { isDenial } from '../../sdk/client/answers.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { readInput } from '../../terminal/text-input.ts';
 import { introduced, type ReachFlags, withFlags } from './settings.ts';
-import { showChange, tellShadow } from './verbs.ts';
+import { showChange, warnIfOverridden } from './verbs.ts';
 
 /** Maximum number of unanswered logins whose keys are kept. */
 const PENDING_MAX = 16;
@@ -37,8 +37,11 @@ function freeName({ contexts }: ContextFile, wanted: string): string {
   return name;
 }
 
-/** Stores the new key before the cluster hears of it. A repeated login gets the same key. */
-async function prepare(context: Context, invitation: Invitation, name: string | undefined) {
+/**
+ * Generates the new API key, and saves it as pending before it is sent to the cluster. A repeated login with the same
+ * invitation gets the same key.
+ */
+async function prepareKey(context: Context, invitation: Invitation, name: string | undefined) {
   const { id } = keySecret(invitation.secret);
   const known = (file: ContextFile) => [...file.contexts, ...file.pending].find((one) => one.invitation === id)?.key;
   const fresh = keySecret().text;
@@ -51,6 +54,10 @@ async function prepare(context: Context, invitation: Invitation, name: string | 
   return { key, isRepeated: key.text !== fresh };
 }
 
+/**
+ * Redeems the invitation (`bearer`) for `key`. If a repeated login is denied or has expired, checks whether `key`
+ * already works.
+ */
 async function redeem(context: Context, saved: SavedContext, bearer: KeySecret, key: KeySecret, isRepeated: boolean) {
   const deadline = context.requestDeadline();
   const device =
@@ -86,7 +93,7 @@ export async function login(
   const wanted = flags.name ?? context.options.context;
   const bare = { name: '', pins: [], endpoints: invitation.endpoints, invitation: bearer.id, refreshedAtMs: 0 };
   const invited = withFlags(context, bare, { url: flags.url, caFile: flags.caFile ?? caFileOf(terminal) });
-  const { key, isRepeated } = await prepare(context, invitation, wanted);
+  const { key, isRepeated } = await prepareKey(context, invitation, wanted);
   const { me, lastUrl } = await redeem(context, invited, bearer, key, isRepeated);
   let former: SavedContext | undefined;
   const after = await changeContexts(terminal.env, (file) => {
@@ -102,7 +109,7 @@ export async function login(
   const replaced = parseKey(former?.key ?? '')?.id ?? key.id;
   if (replaced !== key.id)
     context.tell(`this replaces an earlier login, but does not revoke it: n3xctl key revoke ${replaced}`);
-  tellShadow(context, name);
+  warnIfOverridden(context, name);
 }
 
 /** `logout`. The context stays if the cluster cannot be reached, so that the user can try again. */

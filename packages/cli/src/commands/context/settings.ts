@@ -14,7 +14,7 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { DEFAULT_PROJECT } from '../../sdk/requests/project-name.ts';
 import { isSshUrl, parseKeyText, parsePins, parseUrl, readCaFile } from '../../sdk/requests/remote.ts';
 import { readInput } from '../../terminal/text-input.ts';
-import { meantContext, showChange, tellShadow } from './verbs.ts';
+import { meantContext, showChange, warnIfOverridden } from './verbs.ts';
 
 /** Time limit in ms for the first connection with ssh, which may ask about the host's key. */
 const FIRST_SSH_MS = 120_000;
@@ -56,7 +56,9 @@ export function withFlags(context: Context, before: SavedContext, { url, pin, ca
   return { ...saved, project: context.project === DEFAULT_PROJECT ? undefined : context.project };
 }
 
-/** A new context with what the cluster has said about its caller. */
+/**
+ * Completes a new context with the cluster's answer to `whoami`: the cluster, the principal and the default project.
+ */
 export function introduced(
   context: Context,
   saved: SavedContext,
@@ -93,7 +95,7 @@ export async function add(
     });
     saved = introduced(context, saved, me, client.answeredBy);
   } catch (error) {
-    // `cluster init` works through the context too.
+    // Accept a host without a cluster, because `cluster init` can be run through the context.
     if (!(error instanceof N3xError) || error.code !== ERROR_CODES.notInitialised) throw error;
   }
   const after = await changeContexts(env, (file) => {
@@ -102,7 +104,7 @@ export async function add(
   });
   const what = saved.cluster === undefined ? 'a host without a cluster' : `cluster ${saved.cluster.name}`;
   await showChange(context, after, name, `added, for ${what}`);
-  if (after.current === name) tellShadow(context, name);
+  if (after.current === name) warnIfOverridden(context, name);
   else context.tell(`the current context is still ${after.current}: n3xctl context use ${name}`);
 }
 

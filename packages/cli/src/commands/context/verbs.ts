@@ -1,4 +1,4 @@
-/** The verbs of contexts that need no cluster. */
+/** The `context` verbs that work without contacting a cluster. */
 import { parseKey } from '@n3x/core/api/key-text';
 import { addressesOf } from '../../contexts/addresses.ts';
 import { findContext, readContexts } from '../../contexts/file.ts';
@@ -10,7 +10,10 @@ import { endpointFields } from '../../output/access-text.ts';
 import { type Column, renderFields, renderTable } from '../../output/table.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 
-/** A context as it is shown. A field is only shown if it is listed here. */
+/**
+ * Returns the fields of a context that may be shown. They are listed explicitly, so that the secret key is never
+ * printed.
+ */
 function viewOf(file: ContextFile, saved: SavedContext) {
   const { name, cluster, principal, project, url, pins, caFile, endpoints, lastUrl } = saved;
   const keyId = parseKey(saved.key ?? '')?.id;
@@ -31,8 +34,8 @@ export function showChange(context: Context, file: ContextFile, name: string, do
   return context.show(viewOf(file, findContext(file, name)), { names: [name], text });
 }
 
-/** Warns if later commands will not use the current context. */
-export function tellShadow(context: Context, name: string): void {
+/** Warns if an environment variable or a local n3xd will take precedence over the current context. */
+export function warnIfOverridden(context: Context, name: string): void {
   const { env, cwd } = context.terminal;
   const variable = TARGET_VARIABLES.find((one) => env[one] && (one !== 'N3X_CONTEXT' || env[one] !== name));
   if (variable !== undefined) context.tell(`${variable} overrides the current context: unset it`);
@@ -57,7 +60,7 @@ export async function list(context: Context): Promise<void> {
     { items },
     { names: items.map(({ name }) => name), text: () => renderTable(columns, items, false) },
   );
-  if (file.current !== undefined) tellShadow(context, file.current);
+  if (file.current !== undefined) warnIfOverridden(context, file.current);
 }
 
 /** `context show [NAME]`. */
@@ -85,7 +88,7 @@ export async function use(context: Context, [name = '']: readonly string[]): Pro
     current: findContext(file, name).name,
   }));
   await showChange(context, after, name, 'current');
-  tellShadow(context, name);
+  warnIfOverridden(context, name);
 }
 
 /** `context rename OLD NEW`. */

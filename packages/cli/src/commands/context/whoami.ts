@@ -1,4 +1,4 @@
-/** What the cluster says about the caller and about its own hosts. */
+/** `whoami` and `context ca`: print what the cluster reports about the caller and about its API endpoints. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { Context } from '../../invocation/context.ts';
 import { endpointFields, grantsText } from '../../output/access-text.ts';

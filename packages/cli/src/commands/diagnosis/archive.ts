@@ -11,7 +11,7 @@ function entry(type: '0' | 'x', path: string, content: Buffer): Uint8Array[] {
 export function archive(folder: string, files: ReadonlyMap<string, Buffer>): Buffer {
   const entries = [...files].flatMap(([name, content]) => {
     const path = `${folder}/${name}`;
-    // A record starts with its own length, which has three digits here.
+    // A long path needs a pax header. Its record starts with its own length, which has three digits here.
     const long = path.length > 100 ? entry('x', folder, Buffer.from(`${path.length + 10} path=${path}\n`)) : [];
     return [...long, ...entry('0', path, content)];
   });

@@ -1,7 +1,7 @@
 /** Turns what was gathered into the files of a support bundle. */
 
 import { readFile } from 'node:fs/promises';
-import { addEnvironment, allowedFields, mapTexts } from '@n3x/core/api/support-fields';
+import { addEnvironment, allowedFields, mapStrings } from '@n3x/core/api/support-fields';
 import { Redactor } from '@n3x/core/base/redaction';
 import { contextsPath } from '../../contexts/file.ts';
 import { StandIns } from '../../output/stand-ins.ts';
@@ -9,7 +9,10 @@ import type { Terminal } from '../../terminal/terminal.ts';
 import { ownVersion } from '../general/version.ts';
 import type { Gathered } from './gather.ts';
 
-/** Maximum size in bytes of all files before compression. The rest of 50 MB is for the manifest. */
+/**
+ * Maximum total size in bytes of the files before compression. The rest of the 50 MB limit is reserved for the
+ * manifest.
+ */
 const BYTES_MAX = 48_000_000;
 /** Maximum number of bytes that the archive adds to a file. */
 const OVERHEAD = 2048;
@@ -24,10 +27,14 @@ export interface Manifest {
   readonly missing: Gathered['missing'];
 }
 
+/**
+ * Returns a redactor that knows the secrets of the environment, of the saved contexts, and those that the hosts
+ * reported.
+ */
 async function redactorOf({ parts }: Gathered, env: Terminal['env']): Promise<Redactor> {
   const redactor = new Redactor(parts.flatMap(({ names }) => Object.values(names).flat()));
   addEnvironment(redactor, env);
-  // This also works for a damaged file. Without a readable one, this user has no stored keys.
+  // Search the raw text, which also works for a damaged file. If the file is unreadable, this user has no stored keys.
   const contexts = await readFile(contextsPath(env) ?? '', 'utf8').catch(() => '');
   for (const [key, secret = ''] of `${contexts} ${env.N3X_TOKEN}`.matchAll(/n3xk_[0-9a-f]{16}_([0-9a-f]{64})\w*/g)) {
     for (const text of [key, secret]) redactor.addSecret(text);
@@ -40,7 +47,10 @@ function bytesOf(content: unknown): Buffer {
   return Buffer.from(typeof content === 'string' ? content : `${JSON.stringify(content, null, 1)}\n`);
 }
 
-/** The files by path, and their manifest, which is also the first of them. */
+/**
+ * Redacts the gathered data, anonymises it on request, and drops files beyond the size limit. Returns the manifest, and
+ * the files by path with `manifest.json` first.
+ */
 export async function makeBundle(
   gathered: Gathered,
   env: Terminal['env'],
@@ -57,24 +67,24 @@ export async function makeBundle(
       content: allowedFields(list, redactor),
     })),
     ...parts.flatMap(({ host, files }) => files.map((file) => ({ ...file, host }))),
-  ].map((file) => ({ ...file, content: mapTexts(file.content, (text) => redactor.clean(text)) }));
+  ].map((file) => ({ ...file, content: mapStrings(file.content, (text) => redactor.clean(text)) }));
   const standIns = anonymous ? new StandIns() : undefined;
   for (const [kind, names] of parts.flatMap((part) => Object.entries(part.names)))
     for (const name of names) standIns?.add(kind, name);
   for (const { content } of found) standIns?.learn(content);
-  const shown = (text: string) => standIns?.text(redactor.clean(text)) ?? redactor.clean(text);
+  const sanitise = (text: string) => standIns?.text(redactor.clean(text)) ?? redactor.clean(text);
   const ofHosts = parts.flatMap(({ host, missing }) =>
     missing.map(({ what, why }) => ({ what: `host ${host}: ${what}`, why })),
   );
   const missing = [...gathered.missing, ...ofHosts].map(({ what, why }) => ({
-    what: shown(what).slice(0, 256),
-    why: shown(why).slice(0, 256),
+    what: sanitise(what).slice(0, 256),
+    why: sanitise(why).slice(0, 256),
   }));
   const files = new Map<string, Buffer>();
   for (const { host, vm, name, content } of found) {
     const folder = [
-      ...(host === undefined ? ['cluster'] : ['hosts', shown(host)]),
-      ...(vm === undefined ? [] : ['vms', shown(vm)]),
+      ...(host === undefined ? ['cluster'] : ['hosts', sanitise(host)]),
+      ...(vm === undefined ? [] : ['vms', sanitise(vm)]),
     ];
     files.set(`${folder.join('/')}/${name}`, bytesOf(standIns?.value(content) ?? content));
   }

@@ -1,4 +1,4 @@
-/** `doctor [HOST]` */
+/** `doctor [HOST]`: checks hosts for common problems, and prints the findings. */
 import { type Examination, examinationSchema, type Finding } from '@n3x/core/api/doctor-routes';
 import { examinationText, isBad } from '@n3x/core/api/doctor-text';
 import { isUnknownRoute, N3xError } from '@n3x/core/base/errors';
@@ -75,7 +75,7 @@ async function examine(context: Context, host: string | undefined, flags: Flags)
   );
 }
 
-/** Runs the verb. */
+/** Runs `doctor`, and exits with 1 if a finding is bad. */
 export async function doctor(context: Context, [host]: readonly string[], flags: Flags): Promise<void> {
   if ([host, flags.all, flags.token].filter((given) => given !== undefined).length > 1) {
     throw new UsageError('use only one of a host, --all and --token');

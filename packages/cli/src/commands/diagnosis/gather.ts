@@ -1,4 +1,7 @@
-/** Gathers the files of a support bundle from the cluster. It notes each missing file, and continues. */
+/**
+ * Gathers the files of a support bundle from the cluster. A file that cannot be fetched is recorded as missing, and the
+ * gathering continues.
+ */
 
 import type { LocalStatus, VmView } from '@n3x/core/api/schemas';
 import { LEFT_OUT } from '@n3x/core/api/support-fields';
@@ -8,7 +11,7 @@ import type { ClusterEvent } from '@n3x/core/model/event';
 import type { Context } from '../../invocation/context.ts';
 import { Deadline, pause } from '../../sdk/client/deadline.ts';
 import { eachHost } from '../../sdk/client/each-host.ts';
-import { runDoctor, type Silent } from './without-daemon.ts';
+import { runDoctor, type SilentDaemon } from './without-daemon.ts';
 
 /** Time limit of one host in ms. */
 const HOST_MS = 10_000;
@@ -32,7 +35,7 @@ export interface Gathered {
 }
 
 /** Gathers what this machine knows without its daemon. */
-export async function gatherAlone(context: Context, daemon: Silent): Promise<Gathered> {
+export async function gatherAlone(context: Context, daemon: SilentDaemon): Promise<Gathered> {
   const part = await runDoctor(context, daemon, ['--support'], supportPartSchema);
   return {
     lists: new Map(),
@@ -56,8 +59,15 @@ async function readMetrics({ client, terminal }: Context, host: string, limitMs:
   }
 }
 
-/** A message may quote a build or a probe. Only the VM's spec and its host tell which secrets to remove from it. */
-function dropUnchecked({ parts, missing }: Gathered, vms: readonly VmView[], events: readonly ClusterEvent[]): void {
+/**
+ * Blanks the messages about VMs that are deleted or whose host did not answer. A message may quote a build or a probe,
+ * and only the VM's spec and its host reveal which secrets to remove from it.
+ */
+function blankUncheckedMessages(
+  { parts, missing }: Gathered,
+  vms: readonly VmView[],
+  events: readonly ClusterEvent[],
+): void {
   const answered = new Set([null, ...parts.map(({ host }) => host)]);
   const checked = new Set(vms.filter(({ hostName }) => answered.has(hostName)).map(({ name }) => name));
   const holders = [
@@ -72,7 +82,10 @@ function dropUnchecked({ parts, missing }: Gathered, vms: readonly VmView[], eve
     });
 }
 
-/** Gathers the cluster's lists and the part of each host. Rejects for an unknown VM, and without the permission. */
+/**
+ * Gathers the cluster's lists and each host's files. Rejects if `logs` names an unknown VM, or if the caller lacks
+ * permission.
+ */
 export async function gather(
   context: Context,
   local: LocalStatus,
@@ -112,7 +125,7 @@ export async function gather(
     ),
   );
   gathered.parts.push(...parts.filter((part) => part !== undefined));
-  dropUnchecked(gathered, vms?.items ?? [], events?.items ?? []);
+  blankUncheckedMessages(gathered, vms?.items ?? [], events?.items ?? []);
   for (const name of ['metrics-1.txt', 'metrics-2.txt']) {
     if (name === 'metrics-2.txt') await pause(intervalMs, terminal.interrupted);
     await eachHost(gathered.parts, async ({ host, files }) => {

@@ -1,4 +1,4 @@
-/** `support FILE` */
+/** `support FILE`: writes a support bundle, an archive of the cluster's state and logs without secrets. */
 import { access, constants, lstat, rename, rm } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { CONSOLES_MAX } from '@n3x/core/api/support-routes';
@@ -67,7 +67,6 @@ function contentsText({ files, missing }: Manifest): string {
   return gaps === '' ? table : `${table}\nMissing:\n${gaps}`;
 }
 
-/** Runs the verb. */
 export async function support(context: Context, [file = '']: readonly string[], flags: Flags): Promise<void> {
   const { cwd, env, interrupted } = context.terminal;
   if (file === '-') throw new UsageError('standard output lists the contents: name a file, such as report.tar.gz');

@@ -1,4 +1,4 @@
-/** The verbs that find out what is wrong. */
+/** Defines `doctor` and `support`, the verbs for diagnosing problems. */
 import type { Command } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { repeated, verbsOf } from '../../verbs/verb.ts';
@@ -8,7 +8,6 @@ const CONFIG = [
   'configuration of n3xd, used if n3xd does not answer (default: /etc/n3x/n3xd.toml)',
 ] as const;
 
-/** Adds the verbs. */
 export function addDiagnosis(program: Command, terminal: Terminal): void {
   const add = verbsOf(program, terminal);
   add({

@@ -18,20 +18,26 @@ const ALIVE_MS = 8_000;
 const PROGRAM_MS = 60_000;
 
 /** An n3xd on this machine that does not answer. */
-export interface Silent {
+export interface SilentDaemon {
   readonly config: string;
   readonly why: string;
 }
 
-/** The configuration that belongs to a socket. It names programs, so another user's file beside the socket does not count. */
+/**
+ * Finds the configuration file of the n3xd behind a socket. The file names programs to run, so a file beside the socket
+ * counts only if root or this user owns it.
+ */
 function configOf(socket = SYSTEM_SOCKET): string | undefined {
   if (socket === SYSTEM_SOCKET) return existsSync(SYSTEM_CONFIG) ? SYSTEM_CONFIG : undefined;
   const beside = join(dirname(socket), 'n3xd.toml');
   return existsSync(beside) && [0, process.getuid?.()].includes(statSync(beside).uid) ? beside : undefined;
 }
 
-/** The status of the answering host. Rejects if none answers and this machine has no configuration of n3xd. */
-export async function reachDaemon(context: Context, named: string | undefined): Promise<LocalStatus | Silent> {
+/**
+ * Returns the status of the answering host. If a local n3xd does not answer, returns its configuration file and the
+ * reason instead. Rejects if no host answers and no such file is found.
+ */
+export async function reachDaemon(context: Context, named: string | undefined): Promise<LocalStatus | SilentDaemon> {
   const given = named === undefined ? undefined : resolve(context.terminal.cwd, named);
   if (given !== undefined && !existsSync(given)) throw new UsageError(`--config: ${given} does not exist`);
   const sockets = context.localSockets;
@@ -58,7 +64,7 @@ function daemonCommand(): [string, ...string[]] {
 /** The output of `n3xd doctor` with these flags. */
 export function runDoctor<T>(
   { terminal }: Context,
-  { config, why }: Silent,
+  { config, why }: SilentDaemon,
   flags: readonly string[],
   schema: z.ZodType<T>,
   input = '',
@@ -82,7 +88,7 @@ export function runDoctor<T>(
 }
 
 /** Corrects the finding about the socket: a daemon that hangs still accepts connections. */
-export function withSilence(examination: Examination, { why }: Silent): Examination {
+export function withSilence(examination: Examination, { why }: SilentDaemon): Examination {
   const silence: Finding = { id: 'socket', status: 'bad', message: why, remedy: 'systemctl restart n3xd' };
   return {
     ...examination,

@@ -1,17 +1,20 @@
-/** Reads `--flake` of a follow. For another way to name a repository, the error has the reference to use. */
+/**
+ * Parses `--flake` of a follow. If the repository is given in a different form, the error suggests the correct
+ * reference.
+ */
 import { spawnSync } from 'node:child_process';
 import { resolve } from 'node:path';
 import { branchSchema } from '@n3x/core/model/follow/branch';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
 
-/** Time limit in ms for a question to a local repository. */
+/** Time limit in ms for a Git command in a local repository. */
 const GIT_MS = 5_000;
 const FORGES: Readonly<Record<string, string>> = { github: 'github.com', gitlab: 'gitlab.com', sourcehut: 'git.sr.ht' };
 
 type Machine = Pick<Terminal, 'cwd' | 'env'>;
 
-/** What a text says about a repository. */
+/** The repository, branch and folder that the user probably meant. */
 interface Guess {
   /** With `git+`, and without a query. */
   readonly address: string;
@@ -19,7 +22,10 @@ interface Guess {
   readonly dir?: string | undefined;
 }
 
-/** A URL of Git, or its short form for ssh. A login for HTTP is left out, because it may be a token. */
+/**
+ * Converts a Git URL, or its scp-like short form, to a `git+` address. Returns an empty string for anything else. An
+ * HTTP login is removed, because it may be a token.
+ */
 function addressOf(url: string): string {
   const [, scheme, rest = ''] = /^(?:git\+)?(ssh|https?|file):\/\/(.*)$/.exec(url) ?? [];
   if (scheme === 'ssh')
@@ -27,7 +33,7 @@ function addressOf(url: string): string {
   if (scheme !== undefined) return `git+${scheme}://${scheme === 'file' ? rest : rest.replace(/^[^/]*@/, '')}`;
   const [, user = '', host, path = ''] = /^([\w.-]+@|(?=[\w-]+\.))([\w.-]+):([^@]+)$/.exec(url) ?? [];
   if (host === undefined) return url.startsWith('/') ? `git+file://${url}` : '';
-  // The short form counts from the home directory. Forges, whose user is git, have none.
+  // In the short form, a path is relative to the home directory. Forges, whose user is `git`, have no home directories.
   const home = user === 'git@' || /^[/~]/.test(path) ? '' : '~/';
   return `git+ssh://${user}${host}/${home}${path.replace(/^\//, '')}`;
 }
@@ -72,7 +78,7 @@ export function parseBranch(text: string, machine: Machine): string {
     path === undefined
       ? 'a follow needs a Git URL with a branch'
       : 'the hosts cannot fetch a directory of this machine';
-  // A password with a slash looks like a wrong port.
+  // A password that contains a slash looks like an invalid port. So never print a suggestion that does not parse.
   if (!branchSchema.safeParse(meant).success || !URL.canParse(meant)) {
     const push = `${what}: push it to a Git server, and write --flake 'git+ssh://git@HOST/PATH?ref=main'`;
     throw new UsageError(`--flake: ${path === undefined ? (problem ?? what) : push}`);

@@ -33,7 +33,10 @@ type Changes = RouteBodyInput<'setFollow'>;
 const NONE = 'none';
 const DAY_SECONDS = 86_400;
 
-/** The cluster checks the lines. A private key must not even be sent there. */
+/**
+ * Reads the file of `--signers`. It refuses a private key, which must never be sent to the cluster. The cluster
+ * validates the lines.
+ */
 function readSigners(file: string, { cwd, env }: Terminal): string {
   const path = resolve(cwd, file.replace(/^~(?=\/)/, env['HOME'] ?? '~'));
   const hint = 'each line of the file is like "you@example.org ssh-ed25519 AAAA..."';
@@ -48,6 +51,7 @@ function readSigners(file: string, { cwd, env }: Terminal): string {
   throw new UsageError(`--signers: ${path} is ${text === '' ? 'empty' : 'larger than 16 KiB'}`, hint);
 }
 
+/** Returns the new window: null to remove it, and undefined to leave it unchanged. */
 function windowOf({ window, timeZone }: FollowFlags, before: Window | undefined): Window | null | undefined {
   const given = window === undefined || window === NONE ? undefined : parseWindow(window);
   if (timeZone === undefined) {

@@ -1,4 +1,4 @@
-/** What the verbs of follows do. */
+/** Implements the `follow` verbs. */
 import type { FollowDetail } from '@n3x/core/api/follow-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
@@ -34,7 +34,10 @@ async function followName(context: Context, [given]: Args): Promise<string> {
   throw new CommandFailure(ERROR_CODES.notFound, 'the cluster follows no branch', { hint });
 }
 
-/** Shows a change, or with `wait` where the follow has come to rest. */
+/**
+ * Prints the result of a change. With `wait`, also waits until the follow has finished or cannot continue, and prints
+ * or throws that outcome.
+ */
 async function showChange(context: Context, name: string, answer: Change, done: string, wait = false): Promise<void> {
   const line = `follow ${name}: ${answer.changed ? done : 'unchanged'}\n`;
   if (!wait) return await context.show({ name, ...answer }, { names: [name], text: () => line });

@@ -5,7 +5,7 @@ import { plainTime } from '@n3x/core/model/spellings';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 
 const FULL_NAMES = ['monday', 'tuesday', 'wednesday', 'thursday', 'friday', 'saturday', 'sunday'];
-/** Days, two times, and a zone, which `follow show` prints there. */
+/** Matches the days, two times and an optional time zone, as `follow show` prints them. */
 const FORM = /^(\D*?)\s*(\d+:\d+)\s*(?:[-\u2013]|\.\.)\s*(\d+:\d+)(?:\s+(\S+))?$/;
 const FORMS = 'write it like "Sun 03:00-05:00", "Mon..Fri 22:00-02:00", or "03:00-05:00" for every day';
 
@@ -15,7 +15,7 @@ function dayOf(word: string): number {
   return day;
 }
 
-/** A range may run over the end of the week, as `Fri..Mon` does. */
+/** Parses a list of days and ranges. A range may wrap around the end of the week, as `Fri..Mon` does. */
 function daysOf(text: string): Window['days'] {
   if (text === '') return [...WEEKDAYS];
   const ranges = text

@@ -1,3 +1,4 @@
+/** `events`: prints or follows the history of the cluster. */
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import type { ClusterEvent } from '@n3x/core/model/event';
@@ -12,7 +13,7 @@ import { vmNameIn } from '../../sdk/requests/project-name.ts';
 import { formatTime } from '../../sdk/texts/age.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 
-/** How many events are shown without `--lines`, and at most. */
+/** The default and the maximum for `--lines`. */
 const LINES = 100;
 const LINES_MAX = 4096;
 
@@ -37,7 +38,10 @@ function eventLine(context: Context, event: ClusterEvent): string {
   return `${formatTime(event.atMs)}  ${wide}${severity}  ${about.padEnd(20)}  ${text}\n`;
 }
 
-/** Only the flag filters. With the project of a context, an admin would miss the events of hosts. */
+/**
+ * Filters by project only if `--project` is given. Using a context's default project would hide the events of hosts
+ * from an admin.
+ */
 function projectFilter({ options, project }: Context): { project?: string } {
   return options.project === undefined ? {} : { project };
 }
@@ -52,14 +56,14 @@ export async function events(context: Context, _args: readonly string[], given: 
   const options = kind === 'vm' && name !== undefined ? { ...given, name: vmNameIn(context.project, name) } : given;
   const { lines, since } = options;
   const sinceMs = since === undefined ? undefined : parseSince('--since', since, Date.now());
-  const most = sinceMs === undefined ? LINES : LINES_MAX;
-  const count = lines === undefined ? most : parseWholeNumber('--lines', lines, 0, LINES_MAX);
+  const defaultCount = sinceMs === undefined ? LINES : LINES_MAX;
+  const count = lines === undefined ? defaultCount : parseWholeNumber('--lines', lines, 0, LINES_MAX);
   const filter = {
     ...projectFilter(context),
     ...(options.kind === undefined ? {} : { kind: options.kind }),
     ...(options.name === undefined ? {} : { name: options.name }),
   };
-  // The index of an answer is needed to follow, also when none of the past is wanted.
+  // Ask for at least one event even with `--lines 0`, because following needs the index of the answer.
   const query = { ...context.consistency, limit: Math.max(1, count), ...filter };
   const list = await context.call('listEvents', { query });
   const items = count === 0 ? [] : list.items.filter(({ atMs }) => sinceMs === undefined || atMs >= sinceMs);

@@ -1,3 +1,4 @@
+/** `version`: prints the versions of n3xctl and n3xd. */
 import manifest from '../../../package.json' with { type: 'json' };
 import type { Context } from '../../invocation/context.ts';
 import { ConnectionError } from '../../sdk/errors/connection-error.ts';
@@ -7,7 +8,7 @@ export function ownVersion(): string {
   return manifest.version;
 }
 
-/** `version`. Tells its own also when no n3xd answers. */
+/** `version`. Prints the version of n3xctl even when no n3xd answers. */
 export async function version(context: Context): Promise<void> {
   const client = ownVersion();
   let server: string | null = null;

@@ -1,4 +1,7 @@
-/** The guest's side of `vm copy`. It needs only sh, tar and the usual file tools, so busybox is enough. */
+/**
+ * The shell scripts that `vm copy` runs in the guest. They need only sh, tar and the usual file tools, so busybox is
+ * enough.
+ */
 
 /** Exit code of both scripts for a path that does not exist. */
 export const NO_SUCH_PATH = 44;
@@ -7,8 +10,12 @@ export const NO_SUCH_PATH = 44;
 export const FILES_CHANGED = 45;
 
 /**
- * `check` fails if a source does not fit its target. cp would stop half-way. It would also write through links, so
- * `compare` runs its third argument on each link that is in the way.
+ * Shell functions that merge the unpacked files into the target:
+ * - `check` fails if a source conflicts with its target, as a file does with a directory. cp would stop half-way.
+ * - `compare` walks both trees, and runs its third argument on each link that is in the way. cp would write through
+ *   such links.
+ * - `place` moves or copies one source.
+ * - `each` runs `check` or `place` for every source.
  */
 const MERGING = `
 compare() {

@@ -1,4 +1,7 @@
-/** `vm copy`: tar on both ends of ssh. scp would need an sftp server in the guest. */
+/**
+ * `vm copy`: copies files to or from a guest by running tar on both ends of an ssh connection. scp would need an sftp
+ * server in the guest.
+ */
 import { existsSync, lstatSync, mkdirSync, mkdtempSync, realpathSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
@@ -10,12 +13,15 @@ import { vmNameIn } from '../../sdk/requests/project-name.ts';
 import { formatBytes } from '../../sdk/texts/memory.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { FILES_CHANGED, NO_SUCH_PATH, RECEIVE, SEND } from './copy-scripts.ts';
-import { type Amount, makePlain, place, survey } from './local-files.ts';
+import { type Amount, place, sanitiseFiles, survey } from './local-files.ts';
 import { type LoginOptions, UNATTENDED, withLogin } from './login.ts';
 import { finished, type Program, start } from './programs.ts';
 import { scriptLine } from './shell-text.ts';
 
-/** GNU tar would read backslashes in names as escapes. The tar of macOS would add files for attributes. */
+/**
+ * Stops GNU tar from reading backslashes in names as escapes, and the tar of macOS from adding files for extended
+ * attributes.
+ */
 const TAR_ENV = { TAR_OPTIONS: '--no-unquote', COPYFILE_DISABLE: '1' };
 const PROGRESS_MS = 500;
 
@@ -25,7 +31,9 @@ interface GuestPath {
   readonly path: string;
 }
 
-/** Undefined for a local path. As with scp, a slash before the first colon makes a path local. */
+/**
+ * Parses `VM:PATH`. Returns undefined for a local path. As with scp, a slash before the first colon makes a path local.
+ */
 function guestPath(context: Context, text: string): GuestPath | undefined {
   const [, name, path = ''] = /^([a-z0-9][a-z0-9.-]*):(.*)$/s.exec(text) ?? [];
   if (name === undefined) return undefined;
@@ -92,15 +100,15 @@ async function transfer(
     const codes = await (sends === undefined
       ? pump(context, ssh, tar, '')
       : pump(context, tar, ssh, ` of ${formatBytes(sends.bytes)}`));
-    const ofSsh = await ssh.ended;
-    if (ofSsh === FILES_CHANGED && sends === undefined && (await tar.ended) === 0) {
+    const sshCode = await ssh.ended;
+    if (sshCode === FILES_CHANGED && sends === undefined && (await tar.ended) === 0) {
       context.warn([`files changed during the copy: ${ssh.said()}`]);
       return 0;
     }
     // Each side also complains when the other has failed, so only an exit code can tell the cause.
-    const said = [ofSsh === 0 ? '' : ssh.said(), ofSsh === NO_SUCH_PATH ? '' : tar.said()].filter(Boolean);
-    if (codes.some((one) => one !== 0)) problem = said.join('; ') || 'the connection broke';
-    return ofSsh;
+    const messages = [sshCode === 0 ? '' : ssh.said(), sshCode === NO_SUCH_PATH ? '' : tar.said()].filter(Boolean);
+    if (codes.some((one) => one !== 0)) problem = messages.join('; ') || 'the connection broke';
+    return sshCode;
   });
   if (problem === undefined) return;
   const message = `cannot copy ${sends === undefined ? 'from' : 'to'} ${guest.vm}:${printable(guest.path)}: ${problem}`;
@@ -143,19 +151,19 @@ async function download(context: Context, options: LoginOptions, guest: GuestPat
   const name = nameOf(guest.path);
   const stage = mkdtempSync(join(realpathSync(isInto ? target : dirname(target)), '.n3x-copy.'));
   try {
-    // One level down, because an archive can change the mode of its own directory.
+    // Unpack into a subdirectory, because an archive can change the mode of the directory that it is unpacked in.
     const cwd = join(stage, 'files');
     mkdirSync(cwd);
     const line = scriptLine(SEND, [name === '.' ? guest.path : dirname(guest.path), name]);
     await transfer(context, options, { guest, line, tar: ['-xof', '-', '--no-same-permissions'], cwd });
-    const amount = makePlain(cwd);
+    const amount = sanitiseFiles(cwd);
     const arrived = lstatSync(join(cwd, name), { throwIfNoEntry: false });
     if (arrived === undefined || arrived.isSymbolicLink())
       throw new UsageError(`${guest.vm}:${guest.path} is not a file or directory`);
     place(join(cwd, name), isInto ? join(target, name) : target);
     return amount;
   } finally {
-    makePlain(stage);
+    sanitiseFiles(stage);
     rmSync(stage, { recursive: true });
   }
 }
@@ -178,7 +186,7 @@ async function copyInOrOut(
   return await download(context, options, from, target);
 }
 
-/** An error of the local file system in one line. Other errors stay as they are. */
+/** Converts an error of the local file system to a one-line `N3xError`. Other errors are returned unchanged. */
 function readable(error: NodeJS.ErrnoException): Error {
   if (error.path === undefined || error.errno === undefined) return error;
   const path = printable(error.syscall === 'mkdtemp' ? dirname(error.path) : error.path);

@@ -1,4 +1,4 @@
-/** Opens connections to ports of a VM, wherever and whenever it runs. */
+/** Opens connections to the ports of a VM, also across its restarts and moves. */
 import type { Duplex } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { VmView } from '@n3x/core/api/schemas';
@@ -14,10 +14,13 @@ import { openSshPorts, type SshPorts, type SshPortsOptions } from './ssh-ports.t
 /** Time in ms that a connection waits for a VM that restarts or moves. */
 const HOLD_MS = 60_000;
 const RETRY_MS = 500;
-/** Tunnels that are being opened at the same time. A host limits the TLS handshakes of one address. */
+/** Maximum number of tunnels that are being opened at once. A host limits the TLS handshakes from one address. */
 const OPENING_MAX = 6;
 
-/** Whether no later connection can succeed either: the VM was deleted, or the caller's access has ended. */
+/**
+ * Whether the error rules out later connections too, for example because the VM was deleted or the caller's access has
+ * ended.
+ */
 export function isFinal(error: unknown): boolean {
   if (!(error instanceof N3xError)) return !(error instanceof ConnectionError);
   return (
@@ -26,14 +29,20 @@ export function isFinal(error: unknown): boolean {
   );
 }
 
-/** Whether the guest has refused. A busy service does not answer at all, and may do so later. */
+/**
+ * Whether the guest refused the connection. A port that is merely silent does not count, because a busy service may
+ * answer later.
+ */
 function isClosedPort(error: unknown): boolean {
   return error instanceof N3xError && 'ways' in (error.details ?? {}) && error.details?.['silent'] !== true;
 }
 
 const bootOf = ({ uid, assignment, status }: VmView): string => `${uid} ${assignment?.epoch} ${status.pid}`;
 
-/** The ports of one VM. It uses the network until {@link GuestPorts.logIn} has succeeded. */
+/**
+ * Connects to the ports of one VM: through ssh once {@link GuestPorts.logIn} has succeeded, and otherwise through the
+ * guest's network.
+ */
 export class GuestPorts {
   readonly #context: Context;
   readonly #name: string;
@@ -59,7 +68,10 @@ export class GuestPorts {
     if (this.#closed.signal.aborted) this.#ssh.close();
   }
 
-  /** A connection to a port. It waits for a VM that is away, while `stillWanted` agrees. */
+  /**
+   * Connects to a port. While the VM is unavailable, it retries until the time limit, or until `stillWanted` returns
+   * false.
+   */
   async connect(port: number, stillWanted: (why: unknown) => boolean): Promise<Duplex> {
     const deadline = new Deadline(this.#context.timeoutMs ?? HOLD_MS);
     for (;;) {
@@ -96,7 +108,10 @@ export class GuestPorts {
     this.#ssh?.close();
   }
 
-  /** Checks that the guest runs. A guest can end without a word to ssh, so a new boot always gets a new login. */
+  /**
+   * Checks that the guest is running, and logs in again if ssh has ended or the guest has rebooted. A guest can stop
+   * without ssh noticing.
+   */
   async #prepare(): Promise<void> {
     const vm = await this.#context.call('getVm', {
       deadline: new Deadline(OPEN_MS),

@@ -31,8 +31,11 @@ export function survey(paths: readonly string[]): Amount {
   return amount;
 }
 
-/** Removes devices, pipes and set-id bits from unpacked files, and makes their directories writable. Measures the rest. */
-export function makePlain(path: string): Amount {
+/**
+ * Sanitises unpacked files: removes devices, pipes and set-id bits, and makes directories writable. Returns the size of
+ * what remains.
+ */
+export function sanitiseFiles(path: string): Amount {
   return walk(path, (file, stats) => {
     if (stats.isDirectory()) chmodSync(file, (stats.mode & 0o777) | 0o700);
     else if (stats.isFile()) chmodSync(file, stats.mode & 0o777);
@@ -40,6 +43,9 @@ export function makePlain(path: string): Amount {
   });
 }
 
+/**
+ * Yields the operations that move `from` to `to`, without running them. Throws if a file conflicts with a directory.
+ */
 function* steps(from: Path, to: Path): Generator<() => void> {
   const source = lstatSync(from);
   const target = lstatSync(to, { throwIfNoEntry: false });

@@ -11,7 +11,7 @@ import type { Deadline } from '../../sdk/client/deadline.ts';
 import { throwIfRevoked } from '../../sdk/client/revocation.ts';
 import { GUEST_STARTED_HEADER, TUNNEL_UPGRADE } from '../../sdk/operations/operations.ts';
 import { callerKeys } from '../../sdk/requests/ssh-keys.ts';
-import { findEither, isSet } from '../../verbs/vm-or-set.ts';
+import { findEither, notAVmError } from '../../verbs/vm-or-set.ts';
 import { stateText } from '../../wait/vm-goal.ts';
 import { waitForVm } from '../../wait/vm-wait.ts';
 import { knownGuest } from './known-guests.ts';
@@ -26,12 +26,12 @@ export interface LoginOptions {
 
 /** How long, in ms, one attempt to reach the guest may take. */
 export const OPEN_MS = 12_000;
-/** Time, in ms, in which a guest may still be starting its ssh server. */
+/** Time in ms after its start during which a guest's ssh server may not be up yet. */
 const YOUNG_MS = 60_000;
-/** The same for an image-based guest, which may count as running while it is still in its firmware. */
+/** Replaces `YOUNG_MS` for an image-based VM, which may count as running while it is still in its firmware. */
 const BOOT_MS = 300_000;
 const RETRY_MS = 500;
-/** Phases before `running` that need no help. */
+/** Phases from which a VM reaches `running` without the user's help. */
 const ON_ITS_WAY: ReadonlySet<string> = new Set(['pending', 'building', 'starting', 'stopping']);
 /** Phases in which a guest may answer. */
 export const UP: ReadonlySet<string> = new Set(['running', 'unhealthy']);
@@ -45,13 +45,13 @@ export interface Login {
   close(): void;
 }
 
-function bootsItself({ spec: { source } }: VmView): boolean {
+function isImageBased({ spec: { source } }: VmView): boolean {
   return source.kind === 'inline' && source.boot !== undefined;
 }
 
 /** The default time limit in ms for reaching the ssh server of a VM. */
 export function loginMs(vm: VmView): number {
-  return bootsItself(vm) ? BOOT_MS : REQUEST_TIMEOUT_MS;
+  return isImageBased(vm) ? BOOT_MS : REQUEST_TIMEOUT_MS;
 }
 
 /** Connects to the ssh server of a running VM. Rejects with a hint if it has none. */
@@ -109,7 +109,7 @@ export async function withLogin(
   }
 }
 
-/** After a failed login: says whose keys the guest accepts, if the caller has none of them. */
+/** After a failed login, prints which ssh keys the guest accepts, if the caller has none of them. */
 async function tellKeys(context: Context, { name, spec }: VmView, { identity }: LoginOptions): Promise<void> {
   const keys = spec.source.kind === 'inline' ? spec.source.sshKeys : undefined;
   if (keys === undefined || identity !== undefined || context.quiet) return;
@@ -119,14 +119,14 @@ async function tellKeys(context: Context, { name, spec }: VmView, { identity }: 
   context.note(`hint: vm ${name} accepts ${keysText(keys)}: log in with that key (-i FILE)${update}`);
 }
 
-/** The VM. Waits for it if it will start without help. */
+/** Returns the VM once it is running. Waits if it is about to start, and otherwise throws. */
 export async function runningVm(context: Context, name: string): Promise<VmView> {
   const found = await findEither(context, name, context.requestDeadline());
-  if ('set' in found) throw isSet(name);
+  if ('set' in found) throw notAVmError(name);
   const { vm } = found;
   const wanted = vm.power === 'running' && !vm.deleting;
   if (wanted && UP.has(vm.phase)) return vm;
-  // Its host has not seen the start yet, or it is in the middle of a restart.
+  // A stopped VM is about to run if its host has not seen the start request yet, or is in the middle of a restart.
   const isAsked = vm.status.observedGeneration < vm.generation || vm.status.observedRestarts < vm.restarts;
   if (wanted && (ON_ITS_WAY.has(vm.phase) || (vm.phase === 'stopped' && isAsked))) {
     // A VM may never get a host, and only a terminal has a progress line.
@@ -146,12 +146,15 @@ interface Reached {
   readonly startedAt: string;
 }
 
-/** Opens a connection to the guest's ssh server, which speaks first. Tries again while the guest has only just booted. */
+/**
+ * Opens a connection to the guest's ssh server, and waits for its greeting. Retries while the guest has only just
+ * booted.
+ */
 async function reach(context: Context, vm: VmView, deadline: Deadline): Promise<Reached> {
   const { name, status } = vm;
   const { interrupted } = context.terminal;
-  // A guest can reboot unseen, so `--timeout` counts at any age.
-  const youngMs = bootsItself(vm) ? (context.timeoutMs === undefined ? BOOT_MS : Infinity) : YOUNG_MS;
+  // An image-based guest can reboot without n3x noticing. So with `--timeout`, retry however long ago the VM started.
+  const youngMs = isImageBased(vm) ? (context.timeoutMs === undefined ? BOOT_MS : Infinity) : YOUNG_MS;
   for (let attempt = 1; ; attempt++) {
     let why: string;
     let lacksVsock = false;
@@ -175,7 +178,7 @@ async function reach(context: Context, vm: VmView, deadline: Deadline): Promise<
     const isYoung = Date.now() - status.sinceMs < youngMs;
     if (!isYoung || interrupted.aborted || deadline.remainingMs() <= RETRY_MS)
       throw await noLogin(context, vm, why, lacksVsock);
-    if (attempt === 1 && bootsItself(vm))
+    if (attempt === 1 && isImageBased(vm))
       context.tell(`waiting for the ssh server of vm ${name}; to watch it boot: n3xctl vm screen ${name}`);
     await pause(RETRY_MS);
   }

@@ -83,7 +83,10 @@ async function chooseTransport(
   return 'network';
 }
 
-/** Writes notes, but not the same one for each of many connections. */
+/**
+ * Returns a function that prints a note, unless it printed the same one recently. Many connections may fail for the
+ * same reason.
+ */
 function noter(context: Context): (text: string) => void {
   const recent = new Set<string>();
   return (text) => {

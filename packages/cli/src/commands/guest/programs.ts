@@ -18,7 +18,7 @@ export interface Program {
   readonly child: ChildProcess;
   /** Its exit code. Rejects if it is not installed. */
   readonly ended: Promise<number>;
-  /** Its first messages in one line, if its standard error is a pipe. */
+  /** The start of its standard error as one line, if that is a pipe. */
   said(): string;
 }
 
@@ -30,9 +30,9 @@ export function start(
   options: SpawnOptions,
 ): Program {
   const child = spawn(name, args, { cwd, ...options, env: { ...env, ...options.env } });
-  let said = '';
+  let stderr = '';
   child.stderr?.setEncoding('utf8').on('data', (text: string) => {
-    said = (said + text).slice(0, KEPT_LENGTH);
+    stderr = (stderr + text).slice(0, KEPT_LENGTH);
   });
   const ended = new Promise<number>((resolve, reject) => {
     child.once('error', (error: NodeJS.ErrnoException) => {
@@ -41,10 +41,13 @@ export function start(
     });
     child.once('close', (code, signal) => resolve(signal === null ? (code ?? 1) : signalExitCode(signal)));
   });
-  return { child, ended, said: () => printable(said.trim().replaceAll(/[\r\n]+/g, '; ')) };
+  return { child, ended, said: () => printable(stderr.trim().replaceAll(/[\r\n]+/g, '; ')) };
 }
 
-/** The exit codes of programs, which get n3xctl's signals meanwhile. Throws `ExitWith` if a signal has ended one. */
+/**
+ * Waits for the programs, and returns their exit codes. Meanwhile it forwards n3xctl's signals to them. Throws
+ * `ExitWith` if a signal ended one.
+ */
 export async function finished({ takeSignals }: Terminal, programs: readonly Program[]): Promise<number[]> {
   let signalled: number | undefined;
   const giveBack = takeSignals?.((signal) => {

@@ -1,4 +1,6 @@
-/** Commands as text. ssh passes one line to the user's login shell, and not a list of arguments. */
+/**
+ * Builds shell command lines for ssh, which passes one string to the user's login shell, and not a list of arguments.
+ */
 
 import { shellWord } from '@n3x/core/base/shell-word';
 

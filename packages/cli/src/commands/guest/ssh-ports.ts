@@ -45,7 +45,7 @@ export async function openSshPorts(context: Context, vm: VmView, options: SshPor
   const directory = mkdtempSync(join(tmpdir(), 'n3x-ports-'));
   const pathOf = (port: number) => join(directory, String(port));
   const forwards = [...new Set(options.ports)].flatMap((port) => ['-L', `${pathOf(port)}:localhost:${port}`]);
-  // The first value of a setting counts.
+  // ssh uses the first value given for a setting, so `SETTINGS` must come first.
   const args = [
     ...SETTINGS.flatMap((one) => ['-o', one]),
     ...login.argumentsFor([...UNATTENDED, '-N', ...forwards], []),

@@ -17,6 +17,7 @@ export interface ExecOptions extends LoginOptions {
   readonly workdir?: string;
 }
 
+/** Runs ssh with the user's terminal, and throws `ExitWith` with ssh's exit code. */
 async function onTerminal(
   context: Context,
   [name = '', ...command]: readonly string[],
@@ -46,7 +47,7 @@ async function onTerminal(
 /** `vm ssh NAME [-- COMMAND...]` */
 export async function ssh(context: Context, args: readonly string[], options: LoginOptions): Promise<void> {
   const { stdin, stdout } = context.terminal;
-  // A command at a terminal may draw on it.
+  // At a terminal, give the command a pseudo-terminal, because it may be interactive.
   await onTerminal(
     context,
     args,

@@ -5,7 +5,10 @@ import { type AddVerb, repeated } from '../../verbs/verb.ts';
 
 const VM = ['<vm>', 'name of the VM'] as const;
 
-/** Without `--`, n3xctl would silently take `-q` out of `grep -q`. */
+/**
+ * Throws if n3xctl has parsed part of the guest's command as its own flags. Without `--`, it would silently take `-q`
+ * out of `grep -q`.
+ */
 function refuseTakenFlags({ args, parent }: Command): void {
   const typed: unknown = Reflect.get(parent?.parent ?? {}, 'rawArgs');
   const command = args.slice(1);
@@ -15,7 +18,7 @@ function refuseTakenFlags({ args, parent }: Command): void {
   );
 }
 
-/** Adds the verbs. */
+/** Adds `vm ssh`, `vm exec`, `vm copy` and `vm port-forward`. */
 export function addLogins(add: AddVerb): void {
   const ssh = add({
     name: 'ssh',

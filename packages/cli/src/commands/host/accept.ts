@@ -36,6 +36,7 @@ function pairs(flag: string, form: string, texts: readonly string[] = []): Recor
   return Object.fromEntries(found);
 }
 
+/** Waits until the accepted machine is installed, has joined, and has the cluster's state. */
 async function untilMember(context: Context, name: string, peerId: string, deadline: Deadline): Promise<void> {
   let now = 'is accepted';
   const options = { deadline, signal: context.terminal.interrupted };
@@ -52,7 +53,7 @@ async function untilMember(context: Context, name: string, peerId: string, deadl
     if (host === undefined)
       throw new CommandFailure('N3X_CONFLICT', `somebody has rejected or replaced the install of ${name}`);
     if (host.membership === 'joining') return undefined;
-    // It can say this about any name, once it has the cluster's state.
+    // The object in this query is arbitrary. The host reports `done` for any name, once it has the cluster's state.
     const asked = context.call('getHostProgress', {
       ...options,
       params: { name },

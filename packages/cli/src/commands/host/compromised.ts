@@ -1,4 +1,4 @@
-/** Removes a host that somebody else controls. */
+/** `host delete --compromised`: removes a host that an attacker controls, and prints the steps that must follow. */
 import type { RouteResult } from '@n3x/core/api/routes';
 import { describeError } from '@n3x/core/base/errors';
 import { withoutHost } from '../../contexts/refresh.ts';
@@ -42,7 +42,7 @@ function report(name: string, { changed, vms, leaving, revoked }: RouteResult<'r
   ].join('\n');
 }
 
-/** A client that never gives the caller's key to this host. */
+/** Returns a client that never sends the caller's API key to the host `name`. */
 function clientAvoiding(context: Context, name: string): ApiClient {
   if (context.saved === undefined) return context.client;
   const others = withoutHost(context.saved, name);

@@ -1,4 +1,4 @@
-/** `host devices`. */
+/** `host devices`: lists the hardware of a host. */
 import type { Context } from '../../invocation/context.ts';
 import { hardwareText } from '../../output/device-text.ts';
 

@@ -1,4 +1,7 @@
-/** `host discover`. */
+/**
+ * `host discover`: offers the installer to unknown machines that boot from the network, or starts it on one machine
+ * over ssh.
+ */
 
 import type { Discovery } from '@n3x/core/api/netboot-routes';
 import { DISCOVERY_MS_MAX, type ImageHolder } from '@n3x/core/model/netboot/boot-image';
@@ -12,7 +15,7 @@ import { parseHostsFlake } from '../../sdk/requests/rollout-request.ts';
 import { pollWithProgress } from '../../wait/poll.ts';
 import { bootIntoInstaller, sshTarget } from './kexec.ts';
 
-/** Time limit in ms when `--timeout` does not say. A host downloads and builds a whole system. */
+/** Default time limit in ms. A host downloads and builds a whole system. */
 export const SYSTEM_BUILD_MS = 3_600_000;
 
 interface Flags {
@@ -24,7 +27,10 @@ interface Flags {
   readonly wait: boolean;
 }
 
-/** Waits until all reachable boot servers have tried, and one of them serves. */
+/**
+ * Waits until each reachable boot server has built the installer or has failed. Returns one that serves it, and all
+ * boot servers. Throws if none serves it.
+ */
 function untilServed(context: Context, name: string, deadline: Deadline): Promise<[ImageHolder, Discovery['servers']]> {
   const waitStatus = () => ({ what: `the boot servers to build ${name}`, show: 'n3xctl host list --discovered' });
   return pollWithProgress(context, deadline, waitStatus, async () => {
@@ -64,7 +70,7 @@ export async function discover(context: Context, [url]: readonly (string | undef
   if (forMs < 1_000 || forMs > DISCOVERY_MS_MAX) throw new UsageError('--for takes 1s to 7d');
   const flake = flags.flake === undefined ? undefined : parseHostsFlake('--flake', flags.flake, context.pathBase);
   if (target !== undefined) {
-    // Nobody should agree to this while the cluster is out of reach.
+    // Check that the cluster answers before asking the user to shut the machine down.
     await context.call('getDiscovery');
     const warning = `This shuts down all that runs on ${target.host}, and starts the installer in its memory. Its disks stay as they are.`;
     await agree(context, warning, target.host, flags.yes === true);

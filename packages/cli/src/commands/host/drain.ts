@@ -5,10 +5,10 @@ import { drainLine, drainTable, volumesLeftText } from '../../output/drain-text.
 import { type DrainOptions, drainRequest } from '../../sdk/requests/drain-request.ts';
 import { waitForDrain } from '../../wait/drain-wait.ts';
 
-/** How much longer than a deadline is waited for its outcome, in ms. */
+/** Time in ms for which the command keeps waiting after the drain's `--deadline`. */
 const BEYOND_DEADLINE_MS = 30_000;
 
-async function empty(context: Context, name: string, mode: DrainMode, options: DrainOptions): Promise<void> {
+async function emptyHost(context: Context, name: string, mode: DrainMode, options: DrainOptions): Promise<void> {
   context.refuseStale();
   const body = drainRequest(mode, options);
   const { deadlineSeconds } = body;
@@ -30,12 +30,12 @@ async function empty(context: Context, name: string, mode: DrainMode, options: D
 
 /** `host drain NAME [--deadline SPAN] [--parallel N] [--no-wait]`. */
 export function drain(context: Context, args: readonly string[], options: DrainOptions): Promise<void> {
-  return empty(context, args[0] ?? '', 'drain', options);
+  return emptyHost(context, args[0] ?? '', 'drain', options);
 }
 
 /** `host evacuate NAME [--host-is-off] [--deadline SPAN] [--parallel N] [--no-wait]`. */
 export function evacuate(context: Context, args: readonly string[], options: DrainOptions): Promise<void> {
-  return empty(context, args[0] ?? '', 'evacuate', options);
+  return emptyHost(context, args[0] ?? '', 'evacuate', options);
 }
 
 /** `host undrain NAME`. */

@@ -71,17 +71,18 @@ export async function bootIntoInstaller(
     signal: terminal.interrupted,
     stdio: ['pipe', 'ignore', 'pipe'],
   });
-  let said = '';
-  ssh.stderr.on('data', (chunk) => (said = `${said}${chunk}`.slice(-2_048)));
-  // The braces make the shell read all of it first. If ssh ends before that, its exit code tells.
+  let stderr = '';
+  ssh.stderr.on('data', (chunk) => (stderr = `${stderr}${chunk}`.slice(-2_048)));
+  // The braces make the shell read the whole script before it runs any of it. Write errors are ignored: if ssh ends
+  // early, its exit code shows that.
   ssh.stdin.on('error', () => undefined).end(`${head.join('')}{${SCRIPT}} </dev/null\n`);
   const [code] = await once(ssh, 'close').catch((error: unknown) => {
-    said = describeError(error);
+    stderr = describeError(error);
     return [];
   });
   if (code !== 0)
     throw new CommandFailure(
       'N3X_DRIVER',
-      `${host} did not start the installer: ${printable(said.trim().split('\n').at(-1) ?? '')}`,
+      `${host} did not start the installer: ${printable(stderr.trim().split('\n').at(-1) ?? '')}`,
     );
 }

@@ -1,4 +1,4 @@
-/** The verbs of hosts. */
+/** `host list` and `host show`. */
 
 import type { HostView } from '@n3x/core/api/schemas';
 import type { Context } from '../../invocation/context.ts';
@@ -8,8 +8,11 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { followOf } from '../../verbs/follow-facts.ts';
 import { readingVerbs } from '../../verbs/listing.ts';
 
-/** The VMs that are left on a host which is drained, each with where it goes or why it stays. */
-async function drained(context: Context, { name, drain, vms }: HostView): Promise<string> {
+/**
+ * For a host that is being drained, returns a table of its remaining VMs, each with its destination or the reason why
+ * it stays.
+ */
+async function remainingVmsText(context: Context, { name, drain, vms }: HostView): Promise<string> {
   if (drain === undefined || vms === 0) return '';
   const view = await context.call('getDrain', { params: { name } });
   return view.vms.length === 0 ? '' : `\n${drainTable(view, context.paint)}`;
@@ -22,7 +25,7 @@ const verbs = readingVerbs({
   table: hostTable,
   details: hostDetails,
   more: (context, { name }) => followOf(context, 'host', name).then((follow) => follow && { follow }),
-  below: drained,
+  below: remainingVmsText,
 });
 
 /** `host show NAME`. */

@@ -1,4 +1,4 @@
-/** The verbs for machines that are no hosts yet. */
+/** Defines the verbs for machines that are not hosts yet. */
 import { Option } from 'commander';
 import { HOST_ROLES } from '../../sdk/requests/choices.ts';
 import { type AddVerb, repeated, YES } from '../../verbs/verb.ts';
@@ -8,7 +8,7 @@ const FLAKE = [
   'flake with the configurations (default: the flake of the last discovery, as it is now)',
 ] as const;
 
-/** Adds them to the noun `host`. */
+/** Adds `host discover`, `host accept` and `host reject`. */
 export function addNewMachines(add: AddVerb): void {
   add({
     name: 'discover',

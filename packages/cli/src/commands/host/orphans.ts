@@ -1,4 +1,6 @@
-/** What is on hosts and belongs to no VM: shown, and cleaned on request. */
+/**
+ * `host orphans` and `host orphans delete`: list and delete the things on a host that belong to no VM of the cluster.
+ */
 
 import type { FoundVmView, LeftVolumeView, OldCopyView, OrphanView, SetAsideView } from '@n3x/core/api/adoption-routes';
 import { agree } from '../../invocation/consent.ts';
@@ -178,8 +180,8 @@ export async function orphans(context: Context, [name]: readonly string[]): Prom
   );
 }
 
-/** What was set aside, or what another cluster or host left, by name. */
-async function cleanLeft(
+/** Deletes the named items: data that was set aside, or leftovers of another cluster or host. */
+async function deleteNamed(
   context: Context,
   name: string,
   what: readonly string[],
@@ -203,24 +205,24 @@ async function cleanLeft(
 export async function clean(context: Context, args: readonly string[], options: CleanOptions): Promise<void> {
   context.refuseStale();
   const [name = '', ...what] = args;
-  if (what.length > 0) return cleanLeft(context, name, what, options);
+  if (what.length > 0) return deleteNamed(context, name, what, options);
   const all = options.force === true;
   const found = await context.call('listOrphans', {
     deadline: context.deadline(SCAN_TIMEOUT_MS),
     params: { name },
   });
-  const goes = found.items.filter(({ ours }) => ours || all);
-  const left = found.items.length - goes.length;
-  if (left > 0) context.note(`${left} more may not be from n3x, and are kept; --force deletes them too`);
+  const toDelete = found.items.filter(({ ours }) => ours || all);
+  const keptCount = found.items.length - toDelete.length;
+  if (keptCount > 0) context.note(`${keptCount} more may not be from n3x, and are kept; --force deletes them too`);
   if (found.setAside !== undefined)
     context.note(`data that was set aside is deleted only by its name: see \`n3xctl host orphans ${name}\``);
   const table = (items: readonly OrphanView[]) =>
     orphanTable([{ host: name, orphans: items, unmanaged: [], left: [] }]);
-  if (options.dryRun === true || goes.length === 0) {
-    const text = () => (goes.length === 0 ? `host ${name}: nothing to clean\n` : table(goes));
-    return context.show({ host: name, wouldClean: goes }, { names: goes.map(({ what }) => what), text });
+  if (options.dryRun === true || toDelete.length === 0) {
+    const text = () => (toDelete.length === 0 ? `host ${name}: nothing to clean\n` : table(toDelete));
+    return context.show({ host: name, wouldClean: toDelete }, { names: toDelete.map(({ what }) => what), text });
   }
-  await agree(context, `${table(goes)}These are deleted with their contents.`, name, options.yes === true);
+  await agree(context, `${table(toDelete)}These are deleted with their contents.`, name, options.yes === true);
   const answer = await context.call('cleanOrphans', {
     deadline: context.deadline(CLEAN_TIMEOUT_MS),
     params: { name },

@@ -1,4 +1,4 @@
-/** Sets and deletes the power method of a host. */
+/** Sets and deletes the power method of a host: how its power is switched, by Wake-on-LAN or IPMI. */
 
 import { type PowerMethod, powerMethodSchema } from '@n3x/core/model/host/power-method';
 import { plainMac } from '@n3x/core/model/network/mac';

@@ -6,7 +6,7 @@ import { Deadline } from '../../sdk/client/deadline.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { isTransient, pollWithProgress } from '../../wait/poll.ts';
 
-/** Default time limit in ms of a request. An order takes up to three runs of ipmitool. */
+/** Default time limit in ms of a request. One power command takes up to three runs of ipmitool. */
 const BMC_MS = 40_000;
 /** Time in ms after which a host counts as silent. */
 const SILENT_MS = 3_000;
@@ -23,7 +23,10 @@ export interface PowerOptions {
   readonly wait?: boolean;
 }
 
-/** The request is pinned, because a slow BMC must not get the same order from a second host. */
+/**
+ * Returns the options of a power request. It is pinned to one host, so that a slow BMC does not get the same command
+ * again from a second host.
+ */
 function requestFor(context: Context, name: string) {
   return { params: { name }, deadline: context.deadline(BMC_MS), pinned: true };
 }
@@ -104,7 +107,8 @@ async function waitUntilBack(context: Context, { host: name, method }: Answer, f
     const request = { deadline, params: { name }, query, signal: context.terminal.interrupted };
     const { reachable, shutdownIndex } = await context.call('getHost', request);
     if (!reachable || shutdownIndex !== undefined) return undefined;
-    // An agent can wake a host, but may not ask it.
+    // With Wake-on-LAN, do not ask for the boot id. The answering host may be an agent, which can wake a host but may
+    // not query it.
     if (method === 'wol') return true;
     // After a power cut, a host counts as reachable for a few more seconds.
     const boot = await bootOf(context, name);

@@ -1,4 +1,4 @@
-/** Reboots a host, and says what becomes of its VMs. */
+/** `host reboot`: reboots a host, and reports what happens to its VMs. */
 
 import type { HostPowerView } from '@n3x/core/api/power-routes';
 import type { VmView } from '@n3x/core/api/schemas';
@@ -13,7 +13,7 @@ import { printable } from '../../sdk/texts/printable.ts';
 import { waitForDrain } from '../../wait/drain-wait.ts';
 import { isTransient, pollWithProgress } from '../../wait/poll.ts';
 
-/** VMs named in one note. */
+/** Maximum number of VMs named in one note. */
 const SHOWN_VMS = 8;
 
 /** Flags of a reboot. */
@@ -53,7 +53,7 @@ export async function reboot(context: Context, args: readonly string[], options:
   };
   const { fates, losses } = await fatesOf(context, name).catch(stop);
   const answer = await client.call('rebootHost', { ...request(), body: { force, bootId } }).catch((error: unknown) => {
-    // After any other error, the host may have the order.
+    // Only a refusal proves that the host does not reboot. After any other error, it may have received the request.
     if (isRefusal(error)) stop(error);
     throw error;
   });
@@ -86,7 +86,7 @@ async function powerOf(context: Context, name: string): Promise<HostPowerView> {
   }
 }
 
-/** Whether its own settings keep a VM on its host in a drain. */
+/** Whether the VM's own settings keep it on its host during a drain. */
 function isBound(vm: VmView): boolean {
   const { host, strategy } = vm.spec.placement;
   if (host === vm.hostName || (host === undefined && strategy === 'manual')) return true;
@@ -96,7 +96,10 @@ function isBound(vm: VmView): boolean {
   );
 }
 
-/** Moves all VMs away that can move. Returns whether the host took VMs before, and so should take them again. */
+/**
+ * Moves away all VMs that can move. Returns true if the host was not cordoned before, and so should be undrained
+ * afterwards.
+ */
 async function drain(context: Context, name: string): Promise<boolean> {
   const params = { name };
   try {
@@ -114,7 +117,7 @@ async function drain(context: Context, name: string): Promise<boolean> {
   }
 }
 
-/** The error of a `--drain` that ends before the reboot, with the ways on. */
+/** Builds the error for a `--drain` that ends before the reboot, with a hint on how to continue. */
 function notRebooted(context: Context, name: string, error: unknown): unknown {
   const { message, log, details } = reportOf(error);
   const text = `host ${name} was not rebooted: ${message}`;
@@ -127,20 +130,23 @@ function notRebooted(context: Context, name: string, error: unknown): unknown {
   return error;
 }
 
-/** What happens to the VMs that should run on the host. `losses` is about guests that cannot shut down. */
+/**
+ * Returns notes on what the reboot means for the VMs that should run on the host. `losses` has the note on frozen
+ * guests, which cannot shut down.
+ */
 async function fatesOf(context: Context, name: string): Promise<{ fates: string[]; losses: string[] }> {
   const { leader, local, quorum, hosts } = await context.call('getCluster', { query });
   const { items } = await context.call('listVms', { query });
   const here = items.filter(({ hostName, power }) => hostName === name && power === 'running');
   const hasQuorum = leader !== null && quorum.reachable >= quorum.needed;
   const votes = hosts.some((host) => host.name === name && host.membership === 'voter');
-  // An only voter passes its vote on.
+  // A sole voter hands its vote to another host.
   const keepsQuorum = hasQuorum && (!votes || quorum.voters === 1 || quorum.reachable > quorum.needed);
   const fateOf = (vm: VmView): string => {
     if (freezesSoon(vm, local, hasQuorum)) return KILLED_FROZEN;
-    // A mirror has every write, and a replica has not.
-    const hasData = vm.volumes?.some(({ mirror }) => mirror === undefined) === true;
-    if (vm.failover === 'stay' || hasData || vm.spec.placement.host === name) {
+    // A VM with an unmirrored volume waits for its host, because only a mirror has every write. A replica does not.
+    const hasUnmirroredData = vm.volumes?.some(({ mirror }) => mirror === undefined) === true;
+    if (vm.failover === 'stay' || hasUnmirroredData || vm.spec.placement.host === name) {
       return `these VMs shut down, and wait for ${name}`;
     }
     return `these VMs shut down, and ${keepsQuorum ? 'then start on another host if one has capacity' : 'wait for a quorum'}`;

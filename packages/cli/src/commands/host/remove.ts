@@ -1,3 +1,4 @@
+/** `host delete`: removes a lost host from the cluster, after a warning about the data that is lost with it. */
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
 import { agree } from '../../invocation/consent.ts';
@@ -8,7 +9,7 @@ import { formatAge } from '../../sdk/texts/age.ts';
 import { waitUntilGone } from '../../wait/gone-wait.ts';
 import { removeCompromised } from './compromised.ts';
 
-/** VMs named in one warning. */
+/** Maximum number of VMs named in one warning. */
 const SHOWN_VMS = 8;
 
 /** `host delete NAME [--force] [--compromised] [--yes]`. */
@@ -32,7 +33,10 @@ export async function remove(
   await context.show({ name, ...answer }, { names: [name], text });
 }
 
-/** What will be gone, from the cluster's own records. Refuses here already what the cluster would refuse. */
+/**
+ * Builds the warning about what the removal loses, from the cluster's records. It throws before the user is asked if
+ * the cluster would refuse the removal.
+ */
 async function warning(context: Context, name: string, force: boolean): Promise<string> {
   const query = { consistency: 'linearizable' } as const;
   const host = await context.call('getHost', { params: { name }, query });

@@ -1,4 +1,6 @@
-/** Gives a host whose state differs a fresh one. */
+/**
+ * `host resync`: gives a host a fresh copy of the cluster's state when its copy differs from that of the other hosts.
+ */
 import type { Context } from '../../invocation/context.ts';
 import { poll } from '../../wait/poll.ts';
 

@@ -11,7 +11,7 @@ import { printable } from '../../sdk/texts/printable.ts';
 import { shapeOf } from '../../verbs/shape-argument.ts';
 import { pollWithProgress } from '../../wait/poll.ts';
 
-/** Default time limit in ms of the wait. A host that its shaping cuts off cannot confirm it. */
+/** Default time limit in ms for the host's confirmation. A host that is cut off by its shaping cannot confirm it. */
 const CONFIRM_MS = 30_000;
 
 /** Flags of `host shape`. */
@@ -21,8 +21,8 @@ export interface ShapeFlags {
   readonly wait?: boolean;
 }
 
-/** Resolves with the profile that the host has then, or null. */
-function confirmed(context: Context, name: string, index: number): Promise<string | null> {
+/** Waits until the host has applied the change. Resolves with its active profile, or null without one. */
+function waitForShape(context: Context, name: string, index: number): Promise<string | null> {
   const deadline = context.deadline(CONFIRM_MS);
   const what = `host ${name} to confirm it (a bad link may prevent that until the shaping ends)`;
   const waitStatus = () => ({ what, show: `n3xctl host show ${name} --stale` });
@@ -53,7 +53,7 @@ export async function shape(context: Context, [name = '', word]: readonly string
     await agree(context, `For ${span}, ${printable(risk)}.`, name, false);
     return await send(true);
   });
-  const now = flags.wait ? await confirmed(context, name, answer.index) : profile;
+  const now = flags.wait ? await waitForShape(context, name, answer.index) : profile;
   const unshaped = profile === null ? 'not shaped' : 'the shaping is over already';
   const outcome = now === null ? unshaped : `shaped as ${now} for ${span}`;
   const text = () =>

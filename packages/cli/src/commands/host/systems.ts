@@ -8,13 +8,13 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { parseWholeNumber } from '../../sdk/requests/number.ts';
 import { parseHostsFlake } from '../../sdk/requests/rollout-request.ts';
 
-/** Evaluating a configuration takes its time, and building it takes more. */
+/** Default time limits in ms for evaluating a configuration, and for building it. */
 const EVALUATION_MS = 300_000;
 const BUILD_MS = 600_000;
 const GENERATION_MAX = 1_000_000_000;
-/** Hosts that evaluate at the same time. Each one does so itself. */
+/** Maximum number of hosts that evaluate at the same time. Each host evaluates its own configuration. */
 const PARALLEL = 8;
-/** As `diff` ends: the same, different, or unknown. */
+/** Exit codes as in diff(1): 0 without drift, 1 with drift, and 2 if a host could not be checked. */
 const EXIT = { drift: 1, trouble: 2 } as const;
 
 /** The flag that names a flake. */
@@ -54,7 +54,7 @@ export async function diff(context: Context, args: readonly string[], options: F
   await context.show(answer, { names: [...answer.units, ...answer.packages], text: () => differencesText(answer) });
 }
 
-/** One host, or why nothing is known of it. */
+/** The drift of one host, or the reason why it could not be checked. */
 export type DriftRow = HostDrift | { readonly host: string; readonly problem: string };
 
 async function driftRow(context: Context, name: string, query: FlakeOption): Promise<DriftRow> {
@@ -67,14 +67,16 @@ async function driftRow(context: Context, name: string, query: FlakeOption): Pro
   }
 }
 
-/** The named hosts, or all that run NixOS. */
+/**
+ * Returns the named hosts, or all that run NixOS. An unreachable host is returned as a finished row instead of a name.
+ */
 async function hostsOf(context: Context, names: readonly string[]): Promise<(string | DriftRow)[]> {
   const read = { deadline: context.requestDeadline(), query: context.consistency };
   const { items } = await context.call('listHosts', read);
   const all = items.filter(({ facts }) => facts?.features.includes('nixos') === true).map(({ name }) => name);
-  const isAway = new Set(items.filter(({ reachable }) => !reachable).map(({ name }) => name));
+  const unreachable = new Set(items.filter(({ reachable }) => !reachable).map(({ name }) => name));
   const wanted = names.length === 0 ? all : names;
-  return wanted.map((name) => (isAway.has(name) ? { host: name, problem: 'unreachable' } : name));
+  return wanted.map((name) => (unreachable.has(name) ? { host: name, problem: 'unreachable' } : name));
 }
 
 /** `host drift [HOST...] [--flake REF]`. */

@@ -1,4 +1,7 @@
-/** Sends a file or a stream to the cluster as a new image. The host checks the content, so this only carries it. */
+/**
+ * Uploads a file or a stream to the cluster as a new image. This module only transfers the data. The host checks the
+ * content.
+ */
 import { type FileHandle, open } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import type { Duplex } from 'node:stream';
@@ -21,7 +24,10 @@ const PIECE_BYTES = 1_048_576;
 export interface Upload extends Omit<RouteBodyInput<'createImage'>, 'source'> {
   /** The name of the image, with its project. */
   readonly name: string;
-  /** The path of a file or device, `-` for standard input, or the bytes. A piece may be reused after the next is asked for. */
+  /**
+   * The path of a file or device, `-` for standard input, or the bytes. The producer may reuse a chunk's buffer once
+   * the next chunk is requested.
+   */
   readonly from: string | AsyncIterable<Uint8Array>;
   /** The expected digest of those bytes. */
   readonly sha256?: string | undefined;
@@ -35,7 +41,7 @@ function unreadable(path: string): (cause: unknown) => never {
   };
 }
 
-/** All pieces share one buffer, so the size of the file costs no memory. */
+/** Reads a file in chunks that all share one buffer, so that memory use does not depend on the file's size. */
 async function* piecesOf(file: FileHandle, path: string): AsyncGenerator<Uint8Array> {
   const buffer = Buffer.allocUnsafe(PIECE_BYTES);
   for (;;) {
@@ -45,7 +51,10 @@ async function* piecesOf(file: FileHandle, path: string): AsyncGenerator<Uint8Ar
   }
 }
 
-/** Resolves when the host has closed the stream. It does that early when it refuses the file, and the image says why. */
+/**
+ * Sends each chunk with a 4-byte length before it, and a zero length at the end. Resolves when the host has closed the
+ * stream. The host closes it early if it refuses the file, and the image then has the reason.
+ */
 async function send(stream: Duplex, pieces: AsyncIterable<Uint8Array>, onSent: (bytes: number) => void): Promise<void> {
   const closed = new Promise((resolve) => stream.once('close', resolve));
   for (const event of ['end', 'error']) stream.on(event, () => stream.destroy());

@@ -1,6 +1,6 @@
 /** Reads a stream in parts of given lengths. */
 
-/** A stream of bytes. Each method gives fewer than it was asked for only at the end. */
+/** A stream of bytes. Each method returns fewer bytes than requested only at the end of the stream. */
 export class ByteReader {
   readonly #chunks: AsyncIterator<Uint8Array>;
   #ahead: Uint8Array = new Uint8Array();

@@ -1,4 +1,7 @@
-/** Finds the data of a VM's parts: where `--disk` says, in its export, or where its configuration says. */
+/**
+ * Locates and checks the data of each part (disk, UEFI variables or TPM state) of a VM that is imported. The data is at
+ * the path that `--disk` gives, in the export, or at the path in the VM's configuration.
+ */
 import { realpath, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { Readable } from 'node:stream';
@@ -7,28 +10,30 @@ import { VARIABLES_BYTES } from '@n3x/core/model/vm/boot-limits';
 import { reasonOf } from '../../sdk/errors/file-error.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { formatBytes } from '../../sdk/texts/memory.ts';
-import { type DiskFile, isCutShort, lookAt, qcow2Of } from './disk-file.ts';
+import { type DiskFile, inspectDisk, isTruncated, qcow2Of } from './disk-file.ts';
 import { type Findings, type ForeignDisk, MIB, type Part } from './foreign-vm.ts';
 import { hasPlatformKey, linearTpmState, variablesSize } from './machine-state.ts';
 import type { Original } from './read.ts';
 
-/** Maximum size in bytes of variables or of a TPM's state, with the padding of their storage. */
+/** Maximum size in bytes of UEFI variables or of a TPM's state, including the padding of their storage. */
 const STATE_BYTES_MAX = 4 * MIB;
 const NOT_RAW = /\.(?:qcow2?|vmdk|vhdx?|vdi|gz|xz|zst|bz2)$/i;
 const IN_EXPORT = 'the export';
 
 /** The data of one part. */
 export interface Content {
-  /** Where it is, for people. */
+  /** The location, as shown to the user. */
   readonly shown: string;
   readonly from: string | AsyncIterable<Uint8Array>;
-  /** Whether the host must not look for a format in it: a guest can write any header to its disk. */
+  /**
+   * Whether the host must treat the data as raw, and not detect its format. A guest can write any header to its disk.
+   */
   readonly isRaw: boolean;
   /** The size for the guest. Only an estimate for a file that is neither raw nor qcow2. */
   readonly bytes: number;
   /** For a disk in a file: when that was last written, in ms. */
   readonly modifiedMs?: number | undefined;
-  /** For variables: whether they have keys for Secure Boot. */
+  /** For UEFI variables: whether they contain keys for Secure Boot. */
   readonly hasKeys?: boolean;
 }
 
@@ -36,7 +41,7 @@ interface Search extends Original {
   readonly given: ReadonlyMap<string, string>;
   readonly cwd: string;
   readonly findings: Findings;
-  /** Keys by the real paths of their files. */
+  /** The key of the part that uses each file, by the file's real path. */
   readonly used: Map<string, string>;
 }
 
@@ -63,18 +68,18 @@ async function fileOf(part: Part, { given, cwd, used, packed, vm }: Search, head
   const isGiven = given.has(key);
   const head = isGiven ? undefined : packed?.files.get(part.path ?? '');
   if (head !== undefined) return { path: IN_EXPORT, head, bytes: head.length, isDevice: false };
-  // Nobody reads an export before importing it, so it must not choose files of this machine.
+  // The export is untrusted, so never open a local path that it names.
   const named = given.get(key) ?? (packed === undefined ? part.path : undefined);
   const wayOut = `add --disk ${key}=PATH, or --disk ${key}=none to go without`;
   if (named === undefined) throw new UsageError(`needs its file (${where}): ${wayOut}`);
   const look = async (path: string) => {
     const isFolder = part === vm.tpm && (await stat(path)).isDirectory();
-    return await lookAt(isFolder ? join(path, 'tpm2-00.permall') : path, headBytes);
+    return await inspectDisk(isFolder ? join(path, 'tpm2-00.permall') : path, headBytes);
   };
   const file = await look(resolve(cwd, named)).catch((error: unknown) => {
     throw new UsageError(`cannot be read from ${named} (${reasonOf(error)}): ${isGiven ? 'check its --disk' : wayOut}`);
   });
-  // On another machine, the same name is another disk.
+  // Use a device only if the user names it: on a different machine, the same device name is a different disk.
   if (file.isDevice && !isGiven) throw new UsageError(`is a device: if this is its host, add --disk ${key}=${named}`);
   const real = await realpath(file.path);
   if (used.has(real)) throw new UsageError(`has the same file as ${used.get(real)}: give each its own`);
@@ -98,7 +103,7 @@ async function diskContent(disk: ForeignDisk, search: Search): Promise<Content> 
   if (!isGiven || given.get(disk.key) === disk.path) refuseObstacle(disk, disk.obstacle);
   const file = await fileOf(disk, search);
   const { path, isDevice } = file;
-  // A user's copy may have another format than the original.
+  // A copy that the user supplies may have a different format from the original.
   const isCopy = isGiven && !isDevice;
   const saysRaw = /\.raw$/i.test(path);
   const header = qcow2Of(file);
@@ -110,7 +115,7 @@ async function diskContent(disk: ForeignDisk, search: Search): Promise<Content> 
       `should be raw, but ${path} looks like qcow2: give --disk a link to it whose name ends with .qcow2 or .raw`,
     );
   }
-  if (file.bytes === 0 || (isRaw && isCopy && isCutShort(file)))
+  if (file.bytes === 0 || (isRaw && isCopy && isTruncated(file)))
     throw new UsageError(`is not a whole disk in ${path}: copy it again`);
   if (!isRaw) refuseObstacle(disk, header?.obstacle);
   const bytes = isRaw ? file.bytes : (header?.bytes ?? disk.bytes ?? file.bytes);
@@ -122,7 +127,10 @@ async function diskContent(disk: ForeignDisk, search: Search): Promise<Content> 
   return { shown: path, from: path, isRaw, bytes, modifiedMs: file.modifiedMs };
 }
 
-/** Undefined for a state that was never written, and for variables of another firmware. */
+/**
+ * Returns the content of the UEFI variables or the TPM's state. Undefined if the state was never written, or if the
+ * variables are for a different firmware.
+ */
 async function stateContent(part: Part, search: Search): Promise<Content | undefined> {
   const file = await fileOf(part, search, STATE_BYTES_MAX);
   const { path, head } = file;
@@ -157,7 +165,10 @@ export async function checkUnchanged(contents: Iterable<Content>): Promise<void>
   }
 }
 
-/** The contents by key. A part without one is left out, or has a problem in `findings`. Throws `UsageError` for a wrong flag. */
+/**
+ * Returns the content of each part, by its key. A part without content is omitted, and any problem with it is added to
+ * `findings`. Throws `UsageError` for an invalid `--disk`.
+ */
 export async function findContents(
   original: Original,
   flags: readonly string[],

@@ -1,4 +1,4 @@
-/** Looks at a disk on this machine, so that a wrong one is refused before hours of upload. The host checks it again. */
+/** Inspects a local disk file, so that an unusable disk is refused before hours of upload. The host checks it again. */
 import { constants, type FileHandle, open } from 'node:fs/promises';
 
 const SECTOR = 512;
@@ -14,7 +14,10 @@ export interface DiskFile {
   readonly modifiedMs?: number;
 }
 
-/** A device has no size in its status, and Node cannot seek. So this searches for the first sector that it lacks. */
+/**
+ * Finds the size of a block device by a binary search for its last sector. `stat` reports no size for a device, and
+ * Node cannot seek.
+ */
 async function deviceBytes(file: FileHandle): Promise<number> {
   let sectors = 0;
   for (let step = 2 ** 40; step >= 1; step /= 2) {
@@ -24,8 +27,11 @@ async function deviceBytes(file: FileHandle): Promise<number> {
   return sectors * SECTOR;
 }
 
-/** Rejects for all but files and block devices: nothing shows that a pipe has carried the whole disk. */
-export async function lookAt(path: string, headBytes = 2 * SECTOR): Promise<DiskFile> {
+/**
+ * Reads the size and the first bytes of a disk. Rejects anything but a file or a block device, because nothing proves
+ * that a pipe has carried the whole disk.
+ */
+export async function inspectDisk(path: string, headBytes = 2 * SECTOR): Promise<DiskFile> {
   await using file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
   const found = await file.stat();
   const isDevice = found.isBlockDevice();
@@ -40,7 +46,10 @@ export async function lookAt(path: string, headBytes = 2 * SECTOR): Promise<Disk
   };
 }
 
-/** The size of the disk in a qcow2, and why the file is not enough (QEMU's docs/interop/qcow2). Undefined for others. */
+/**
+ * Parses a qcow2 header (QEMU's docs/interop/qcow2). Returns the virtual size of the disk and, as `obstacle`, any
+ * reason why the file cannot be used on its own. Returns undefined for other formats.
+ */
 export function qcow2Of({ head }: DiskFile): { bytes: number; obstacle: string | undefined } | undefined {
   if (head.length < SECTOR || head.toString('latin1', 0, 4) !== 'QFI\xfb') return undefined;
   const obstacles = [
@@ -51,14 +60,17 @@ export function qcow2Of({ head }: DiskFile): { bytes: number; obstacle: string |
   return { bytes: Number(head.readBigUInt64BE(24)), obstacle: obstacles.find((one) => one !== false) };
 }
 
-/** Whether a raw disk ends before its partition table says, as after a copy that broke off. */
-export function isCutShort({ head, bytes }: DiskFile): boolean {
+/**
+ * Whether a raw disk is truncated, as after an interrupted copy: it is shorter than its partition table says, or than
+ * two sectors, or it ends within a sector.
+ */
+export function isTruncated({ head, bytes }: DiskFile): boolean {
   if (head.length < 2 * SECTOR || bytes % SECTOR !== 0) return true;
   if (head.toString('latin1', SECTOR, SECTOR + 8) === 'EFI PART')
     return head.readBigUInt64LE(SECTOR + 32) >= bytes / SECTOR;
-  const slots = [446, 462, 478, 494];
+  const entryOffsets = [446, 462, 478, 494];
   // The boot sector of a file system has code in place of the table.
-  if (head.readUInt16BE(510) !== 0x55aa || slots.some((at) => head.readUInt8(at) % 0x80 !== 0)) return false;
-  const used = slots.filter((at) => head[at + 4] !== 0 && head[at + 4] !== 0xee);
+  if (head.readUInt16BE(510) !== 0x55aa || entryOffsets.some((at) => head.readUInt8(at) % 0x80 !== 0)) return false;
+  const used = entryOffsets.filter((at) => head[at + 4] !== 0 && head[at + 4] !== 0xee);
   return used.some((at) => head.readUInt32LE(at + 8) + head.readUInt32LE(at + 12) > bytes / SECTOR);
 }

@@ -1,13 +1,15 @@
-/** What an imported VM has beside its hardware: labels, notes, excluded disks and its protection. */
+/**
+ * Carries over an imported VM's settings other than hardware: labels, notes, backup exclusions and deletion protection.
+ */
 import { N3xError } from '@n3x/core/base/errors';
 import { ANNOTATION_VALUE_MAX, type Annotations, LABELS_MAX, type Labels } from '@n3x/core/model/names';
 import type { Context } from '../../invocation/context.ts';
 import type { Findings, ForeignVm } from './foreign-vm.ts';
 
-/** Maximum number of annotations for one description. Proxmox allows twice as much as one of them holds. */
+/** Maximum number of annotations for one description. A Proxmox description can be twice as long as one annotation. */
 const PARTS_MAX = 8;
 
-/** The settings that no spec has. */
+/** The settings that are not part of a spec. They are applied after the VM is created. */
 export interface Extras {
   readonly annotations: Annotations;
   /** The names of the volumes that stay out of backups. */
@@ -37,12 +39,12 @@ export function labelsOf({ tags = [] }: ForeignVm, { changed, dropped }: Finding
   return Object.fromEntries(labels);
 }
 
-/** The description as the annotation `notes`. A long one goes on in `notes-2`. */
+/** Converts the description to the annotation `notes`. A long description continues in `notes-2`, and so on. */
 export function annotationsOf({ description = '' }: ForeignVm, { changed, dropped }: Findings): Annotations {
   const parts: string[] = [];
   let rest = description.trim();
   while (rest !== '' && parts.length < PARTS_MAX) {
-    // A character of two units stays whole.
+    // Never split a surrogate pair.
     const part = rest.slice(0, ANNOTATION_VALUE_MAX).replace(/[\ud800-\udbff]$/, '') || rest;
     parts.push(part);
     rest = rest.slice(part.length);
@@ -53,8 +55,11 @@ export function annotationsOf({ description = '' }: ForeignVm, { changed, droppe
   return Object.fromEntries(parts.map((part, at) => [at === 0 ? 'notes' : `notes-${at + 1}`, part]));
 }
 
-/** The disks are there by now, so a refusal must not undo the import. Returns a note for it. */
-async function unlessRefused(request: Promise<unknown>, what: string, command: string): Promise<string[]> {
+/**
+ * Awaits a request. If it fails with an `N3xError`, returns a note with the command that the user can run later. The
+ * disks are uploaded by now, so a refusal must not undo the import.
+ */
+async function noteIfRefused(request: Promise<unknown>, what: string, command: string): Promise<string[]> {
   try {
     await request;
     return [];
@@ -64,8 +69,10 @@ async function unlessRefused(request: Promise<unknown>, what: string, command: s
   }
 }
 
-/** Gives a new VM its notes, and excludes its volumes. Returns notes about what it has not got. */
-export async function describe(
+/**
+ * Sets a new VM's annotations, and excludes the chosen volumes from backups. Returns a note for each refused request.
+ */
+export async function applyExtras(
   context: Context,
   {
     name,
@@ -76,19 +83,22 @@ export async function describe(
   const notes: string[] = [];
   if (Object.keys(set).length > 0) {
     const request = context.call('annotateVm', { params: { name }, body: { set } });
-    notes.push(...(await unlessRefused(request, 'its notes', `vm annotate ${name} notes=TEXT`)));
+    notes.push(...(await noteIfRefused(request, 'its notes', `vm annotate ${name} notes=TEXT`)));
   }
   for (const volume of volumes.filter((one) => excluded.includes(one.name))) {
     const request = context.call('setVolume', { params: { ref: volume.uid }, body: { backup: false } });
     const command = `volume set ${name}/${volume.name} --no-backup`;
-    notes.push(...(await unlessRefused(request, `the exclusion of ${volume.name} from backups`, command)));
+    notes.push(...(await noteIfRefused(request, `the exclusion of ${volume.name} from backups`, command)));
   }
   return notes;
 }
 
-/** This comes last, because a failed import must be able to delete its VM. Returns a note if it is refused. */
+/**
+ * Protects the VM against deletion if the original was protected. Returns a note if that is refused. Call it last,
+ * because a failed import must be able to delete its VM.
+ */
 export async function protect(context: Context, name: string, { isProtected }: Extras): Promise<string[]> {
   if (!isProtected) return [];
   const request = context.call('protectVm', { params: { name } });
-  return await unlessRefused(request, 'its protection against deletion', `vm protect ${name}`);
+  return await noteIfRefused(request, 'its protection against deletion', `vm protect ${name}`);
 }

@@ -1,23 +1,26 @@
-/** A VM of another manager, as the readers describe it. The defaults of that manager are filled in. */
+/**
+ * Defines the common description of a VM from another manager (Proxmox, libvirt or Incus), and helpers for the readers
+ * that produce it. The readers fill in that manager's defaults.
+ */
 import type { Boot } from '@n3x/core/model/vm/boot';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 
-/** A disk, the UEFI variables or the state of a TPM. */
+/** A piece of a VM's stored data: a disk, the UEFI variables or the state of a TPM. */
 export interface Part {
   /** Its name in the configuration, and for `--disk`. */
   readonly key: string;
   /** Its path on the original host, or in an export. */
   readonly path?: string | undefined;
-  /** How a user finds it. */
+  /** A hint that tells the user where to find the file. */
   readonly where: string;
 }
 
 export interface ForeignDisk extends Part {
-  /** A bus of n3x, or the manager's word for another one. */
+  /** A bus that n3x supports, or else the manager's name for the bus. */
   readonly bus: string;
   readonly format: string;
   readonly bytes?: number | undefined;
-  /** Why the file at `path` is not enough, like `has a backing file`. */
+  /** Why the file at `path` cannot be used on its own, like `has a backing file`. */
   readonly obstacle?: string | undefined;
   /** Whether it stays out of backups. */
   readonly isExcluded?: boolean;
@@ -28,10 +31,10 @@ export interface ForeignNic {
   readonly key: string;
   readonly model: string;
   readonly mac: string | undefined;
-  /** What it was connected to, for people. */
+  /** The network or bridge that it was connected to, for messages. */
   readonly link: string;
   readonly vlan: string | undefined;
-  /** Its place among the cards that the guest saw, from 0. Guests name their cards by it. */
+  /** Its position among the cards that the guest saw, from 0. Guests name their cards by position. */
   readonly place: number;
 }
 
@@ -45,7 +48,7 @@ export interface ForeignVm {
   readonly os: Boot['os'];
   readonly hasLocalTime: boolean;
   readonly firmware: Boot['firmware'];
-  /** Whether its firmware does Secure Boot as soon as the variables have keys. */
+  /** Whether its firmware enforces Secure Boot as soon as the UEFI variables contain keys. */
   readonly obeysKeys: boolean;
   /** QEMU's machine type. */
   readonly machine: string;
@@ -66,29 +69,29 @@ export interface ForeignVm {
   readonly tags?: readonly string[];
   /** Whether it is protected against deletion. */
   readonly isProtected?: boolean;
-  /** Settings that n3x leaves out. They are without their values, which may be passwords. */
+  /** Settings that n3x leaves out. Their values are omitted, because they may be passwords. */
   readonly dropped: readonly string[];
 }
 
-/** What an import has to tell. */
+/** The messages that an import collects for the user. */
 export interface Findings {
   readonly dropped: string[];
   readonly changed: string[];
   readonly notes: string[];
-  /** Each of these prevents the import, and has its way out. */
+  /** Each of these prevents the import, and says how to fix it. */
   readonly problems: string[];
 }
 
 /** Bytes of a MiB. */
 export const MIB = 1_048_576;
 
-/** What follows a setting in `dropped` whose name does not show that the guest loses hardware. */
-export const PASSED = '(a device of the old host)';
-/** The same for a user's own arguments. */
-export const RAW_QEMU = '(arguments of QEMU, with any disk, device or firmware in them)';
+/** Suffix in `dropped` for a passthrough device, whose setting's name does not show that the guest loses hardware. */
+export const PASSTHROUGH_NOTE = '(a device of the old host)';
+/** Suffix in `dropped` for custom QEMU arguments, which may also have given the guest hardware. */
+export const RAW_QEMU_NOTE = '(arguments of QEMU, with any disk, device or firmware in them)';
 
-/** The error for a container. */
-export function container(): UsageError {
+/** Returns the error for an attempt to import a container. */
+export function containerError(): UsageError {
   return new UsageError('it is a container, which has no kernel to boot: create a VM with --image, and copy the data');
 }
 
@@ -100,13 +103,13 @@ export function checkArchitecture(architecture = 'x86_64'): void {
   );
 }
 
-/** A whole number above 0. Throws `UsageError`. */
+/** Parses the value of the setting `key` as a whole number above 0. Throws `UsageError`. */
 export function countOf(key: string, text: string): number {
   if (/^\d{1,15}$/.test(text) && Number(text) > 0) return Number(text);
   throw new UsageError(`${key} is "${text}": write a whole number above 0 there`);
 }
 
-/** Reads `a=1,b=2`. A value without a key gets `first`. */
+/** Parses `a=1,b=2`. A value without a key is stored under the key `first`. */
 export function propertiesOf(text = '', first = ''): Map<string, string> {
   const parts = text.split(',').map((one) => one.trim());
   return new Map(
@@ -117,13 +120,13 @@ export function propertiesOf(text = '', first = ''): Map<string, string> {
   );
 }
 
-/** A boolean of Proxmox or Incus. */
+/** Parses a boolean of Proxmox or Incus. */
 export function isOn(text: string | undefined): boolean {
   return /^(?:1|on|yes|true)$/i.test(text ?? '');
 }
 
 /** An entry for `dropped` with the options of a device that are not in `known`, if there are any. */
-export function otherOptions(device: string, options: Iterable<string>, known: RegExp): string[] {
+export function unknownOptions(device: string, options: Iterable<string>, known: RegExp): string[] {
   const others = [...options].filter((one) => !known.test(one));
   return others.length === 0 ? [] : [`options of ${device} (${others.join(', ')})`];
 }

@@ -33,6 +33,10 @@ export interface ImportFlags {
   readonly asksForStart?: true;
 }
 
+/**
+ * Chooses the VM's name: from `--as`, else from the configuration, else from the file name. Throws `UsageError` if it
+ * is invalid.
+ */
 function nameOf(context: Context, { name: own }: ForeignVm, file: string, { as }: ImportFlags): string {
   if (!(as ?? own) && file === '-') throw new UsageError('the configuration has no name for the VM: add --as NAME');
   const name = vmNameIn(context.project, as ?? nameLike(own || parse(file).name, 'vm'));
@@ -103,7 +107,9 @@ async function networksFor(context: Context, { spec }: Plan) {
   }
 }
 
-/** Chooses the host. A VM gives up its CPU if only that keeps it out of the cluster. */
+/**
+ * Chooses the host. If the cluster refuses the VM's CPU model, falls back to the default CPU, unless `--strict` is set.
+ */
 async function place(context: Context, name: string, plan: Plan, { to, strict }: ImportFlags) {
   const { cpu, ...spec } = plan.spec;
   try {
@@ -121,7 +127,10 @@ async function place(context: Context, name: string, plan: Plan, { to, strict }:
   }
 }
 
-/** `reader` has the content of `file`. Nothing is uploaded before the plan is shown, and the cluster has agreed to it. */
+/**
+ * Imports the VM that `file` describes. `reader` has the content of `file`. Nothing is uploaded until the plan has been
+ * shown and the cluster has accepted it.
+ */
 export async function importForeign(
   context: Context,
   reader: ByteReader,
@@ -144,16 +153,16 @@ export async function importForeign(
   await claimName(context, name, flags.dryRun === true);
   const { host, notes: more, spec } = await place(context, name, plan, flags);
   context.warn(more);
-  const told = { name, from: original.from, host, dropped, changes: changed, notes: [...notes, ...more] };
+  const summary = { name, from: original.from, host, dropped, changes: changed, notes: [...notes, ...more] };
   if (flags.dryRun) {
     const text = () => `vm ${name}: would be imported on ${host}; nothing was changed\n`;
-    return await context.show({ ...told, spec }, { names: [name], text });
+    return await context.show({ ...summary, spec }, { names: [name], text });
   }
   const { vm: stopped, notes: lacking } = await transfer(context, name, { ...plan, spec }, host);
   context.warn(lacking);
-  told.notes.push(...lacking);
+  summary.notes.push(...lacking);
   const { vm } = flags.asksForStart ? await start(context, name) : { vm: stopped };
   const next = flags.asksForStart ? 'starts' : `stays stopped; when the original is off: n3xctl vm start ${name}`;
   const text = () => `vm ${name}: imported${vm.hostName === null ? '' : ` on ${vm.hostName}`}, and ${next}\n`;
-  await context.show({ ...told, vm }, { names: [name], text });
+  await context.show({ ...summary, vm }, { names: [name], text });
 }

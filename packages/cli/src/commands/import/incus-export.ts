@@ -3,32 +3,32 @@ import { join } from 'node:path';
 import { TAR_TYPE, type TarEntry, tarPadding } from '@n3x/core/base/tar';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import type { ByteReader } from './byte-reader.ts';
-import { container, type ForeignVm, MIB } from './foreign-vm.ts';
+import { containerError, type ForeignVm, MIB } from './foreign-vm.ts';
 import { readIncus } from './incus.ts';
 import { nextTarEntry } from './tar-entries.ts';
 
-const OWN = 'backup/virtual-machine';
+const VM_DIRECTORY = 'backup/virtual-machine';
 const INDEX = 'backup/index.yaml';
-const BACKUP = `${OWN}/backup.yaml`;
-const STATE = /^backup\/virtual-machine\/(?:qemu\.nvram|[^/]+\.(?:fd|bin)|tpm\.[^/]+\/tpm2-00\.permall)$/;
+const BACKUP = `${VM_DIRECTORY}/backup.yaml`;
+const STATE_FILE = /^backup\/virtual-machine\/(?:qemu\.nvram|[^/]+\.(?:fd|bin)|tpm\.[^/]+\/tpm2-00\.permall)$/;
 /** Limits of what is kept in memory. */
 const FILES_MAX = 16;
 const FILE_BYTES_MAX = 4 * MIB;
 
-/** The files of an export, by the paths of the VM's parts. */
+/** The data in an export: the small files, keyed by their path in the archive, and a stream of the root disk. */
 export interface Packed {
   readonly files: ReadonlyMap<string, Buffer>;
   /** `pieces` can be read once. It throws if the export turns out to be damaged. */
   readonly disk: { readonly path: string; readonly bytes: number; readonly pieces: AsyncIterable<Uint8Array> };
 }
 
-function incomplete(): UsageError {
+function truncatedError(): UsageError {
   return new UsageError('the export ends before the end of its disk: copy it again, or repeat `incus export`');
 }
 
 async function nextEntry(reader: ByteReader): Promise<TarEntry> {
   const entry = await nextTarEntry(reader);
-  if (typeof entry === 'string') throw incomplete();
+  if (typeof entry === 'string') throw truncatedError();
   return entry;
 }
 
@@ -38,13 +38,14 @@ async function* diskPieces(reader: ByteReader, bytes: number): AsyncGenerator<Ui
     left -= piece.length;
     yield piece;
   }
-  if (left > 0) throw incomplete();
+  if (left > 0) throw truncatedError();
   // The checksum of the compression is at the very end.
   await reader.skip();
 }
 
+/** Throws `UsageError` if index.yaml shows that the export is of a container or a volume, or uses optimised storage. */
 function checkIndex(text: string): void {
-  if (/^type: container$/m.test(text)) throw container();
+  if (/^type: container$/m.test(text)) throw containerError();
   if (/^type: (?:custom|bucket)$/m.test(text)) throw new UsageError('it has a volume, and no VM: use `incus export`');
   if (/^optimized: true$/m.test(text)) {
     throw new UsageError('only ZFS or btrfs can read its disk: repeat `incus export` without --optimized-storage');
@@ -54,13 +55,13 @@ function checkIndex(text: string): void {
 /** Reads a tar stream up to the root disk. Throws `UsageError`. */
 export async function readExport(reader: ByteReader): Promise<{ vm: ForeignVm; packed: Packed }> {
   const files = new Map<string, Buffer>();
-  const nvram = join(OWN, 'qemu.nvram');
+  const nvram = join(VM_DIRECTORY, 'qemu.nvram');
   let target = nvram;
   let entry = await nextEntry(reader);
-  for (; entry.name !== `${OWN}.img` || !entry.isFile; entry = await nextEntry(reader)) {
+  for (; entry.name !== `${VM_DIRECTORY}.img` || !entry.isFile; entry = await nextEntry(reader)) {
     const { name, bytes, isFile, type } = entry;
-    if (name === nvram && type === TAR_TYPE.link) target = join(OWN, entry.target.replace(/.*\//, ''));
-    const isWanted = isFile && (name === INDEX || name === BACKUP || STATE.test(name));
+    if (name === nvram && type === TAR_TYPE.link) target = join(VM_DIRECTORY, entry.target.replace(/.*\//, ''));
+    const isWanted = isFile && (name === INDEX || name === BACKUP || STATE_FILE.test(name));
     if (isWanted && bytes <= FILE_BYTES_MAX && files.size < FILES_MAX) files.set(name, await reader.take(bytes));
     else await reader.skip(bytes);
     await reader.skip(tarPadding(bytes));
@@ -68,11 +69,11 @@ export async function readExport(reader: ByteReader): Promise<{ vm: ForeignVm; p
   }
   const variables = files.get(target);
   if (variables !== undefined) files.set(nvram, variables);
-  // The index is as new as the export, but old ones have no configuration.
+  // Prefer index.yaml, which is written at export time. In old exports it has no configuration.
   const index = files.get(INDEX)?.toString() ?? '';
   const text = /^config:/m.test(index) ? index : files.get(BACKUP)?.toString();
   if (text === undefined)
     throw new UsageError(`it has no configuration before its disk: unpack it, and import ${BACKUP}`);
-  const disk = { path: join(OWN, 'root.img'), bytes: entry.bytes, pieces: diskPieces(reader, entry.bytes) };
-  return { vm: readIncus(text, OWN), packed: { files, disk } };
+  const disk = { path: join(VM_DIRECTORY, 'root.img'), bytes: entry.bytes, pieces: diskPieces(reader, entry.bytes) };
+  return { vm: readIncus(text, VM_DIRECTORY), packed: { files, disk } };
 }

@@ -8,22 +8,22 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { readYamlValue } from '../../sdk/requests/yaml-input.ts';
 import {
   checkArchitecture,
-  container,
+  containerError,
   countOf,
   type ForeignDisk,
   type ForeignNic,
   type ForeignVm,
   isOn,
   MIB,
-  otherOptions,
-  PASSED,
+  PASSTHROUGH_NOTE,
   type Part,
   propertiesOf,
-  RAW_QEMU,
+  RAW_QEMU_NOTE,
+  unknownOptions,
 } from './foreign-vm.ts';
 
-const WAY_OUT = 'use the output of `incus config show NAME --expanded`';
-/** Keys that are read here, or are only records of Incus. */
+const ADVICE = 'use the output of `incus config show NAME --expanded`';
+/** Configuration keys that are not reported as dropped: this file reads them, or they are only Incus's bookkeeping. */
 const KNOWN = /^(?:(?:volatile|image)\..*|limits\.(?:cpu|memory)|security\.(?:secureboot|csm|protection\.delete))$/;
 const BUSES = new Map([
   ['virtio-scsi', 'scsi'],
@@ -66,14 +66,14 @@ function parse(text: string): z.infer<typeof fileSchema> {
     // All values of Incus are strings, with or without quotes.
     value = readYamlValue(text, { schema: 'failsafe' });
   } catch (error) {
-    throw error instanceof SyntaxError ? new UsageError(`${error.message}: ${WAY_OUT}`) : error;
+    throw error instanceof SyntaxError ? new UsageError(`${error.message}: ${ADVICE}`) : error;
   }
   const { data } = fileSchema.safeParse(value);
-  if (data === undefined) throw new UsageError(`it has no instance with architecture, config and devices: ${WAY_OUT}`);
+  if (data === undefined) throw new UsageError(`it has no instance with architecture, config and devices: ${ADVICE}`);
   return data;
 }
 
-/** A number, a topology, or a list of the host's CPUs. */
+/** Counts the vCPUs in `limits.cpu`, which is a number, a topology, or a list of the host's CPUs. */
 function vcpuOf(text: string, dropped: string[]): number {
   const count = (one: string) => countOf('limits.cpu', one);
   if (text.includes('=')) return [...propertiesOf(text).values()].reduce((all, one) => all * count(one), 1);
@@ -97,6 +97,10 @@ function priorityOf(device: Device): number {
   return Number(device[1]['boot.priority'] ?? isRoot(device));
 }
 
+/**
+ * Converts a disk device. Returns nothing for a generated drive, CD-ROM, shared directory or detached disk. `own`
+ * describes a file in the instance's directory.
+ */
 function diskOf(device: Device, own: (key: string, file: string) => Part, dropped: string[]): ForeignDisk[] {
   const [key, options] = device;
   const { source = '', path, pool, attached = 'true', dependent, 'io.bus': bus = 'virtio-scsi' } = options;
@@ -113,7 +117,7 @@ function diskOf(device: Device, own: (key: string, file: string) => Part, droppe
     ? `backup/${key}/volume.img in the file of \`incus export\``
     : `backup/volume.img in the file of \`incus storage volume export ${pool} ${source}\``;
   dropped.push(
-    ...otherOptions(
+    ...unknownOptions(
       key,
       Object.keys(options),
       /^(?:type|source|path|pool|size|attached|dependent|io\.bus|boot\.priority)$/,
@@ -131,14 +135,17 @@ function nicOf([key, options]: Device, place: number, config: Settings, dropped:
     return [];
   }
   dropped.push(
-    ...otherOptions(key, Object.keys(options), /^(?:type|name|hwaddr|network|parent|nictype|vlan|boot\.priority)$/),
+    ...unknownOptions(key, Object.keys(options), /^(?:type|name|hwaddr|network|parent|nictype|vlan|boot\.priority)$/),
   );
   const model = nictype === 'physical' || nictype === 'sriov' ? nictype : 'virtio';
   const link = network ?? parent ?? nictype;
   return [{ key, model, mac: hwaddr || config[`volatile.${key}.hwaddr`], link, vlan, place }];
 }
 
-/** `config show` does not say the type, but each type leaves its own records. */
+/**
+ * Whether the instance is a container. `config show` omits the type, so it is then inferred from keys that only
+ * containers have.
+ */
 function isContainer(type: string | undefined, config: Settings): boolean {
   if (type) return type === 'container';
   return config['image.type'] === 'squashfs' || Object.keys(config).some((key) => key.startsWith('volatile.idmap.'));
@@ -148,33 +155,36 @@ function systemOf(name = ''): ForeignVm['os'] {
   return /windows/i.test(name) ? 'windows' : /^$|bsd|sense|mac ?os|darwin/i.test(name) ? 'other' : 'linux';
 }
 
-/** A backup.yaml is in the instance's own `directory`, with its other files. Throws `UsageError`. */
+/**
+ * Parses the YAML of an instance. `directory` is where the file lies: the instance's other files are next to a
+ * backup.yaml. Throws `UsageError`.
+ */
 export function readIncus(text: string, directory?: string): ForeignVm {
   const { container: instance, snapshots } = parse(text);
   const config = instance.expanded_config ?? instance.config;
   const devices = Object.entries(instance.expanded_devices ?? instance.devices).sort(([a], [b]) => (a < b ? -1 : 1));
-  if (isContainer(instance.type, config)) throw container();
+  if (isContainer(instance.type, config)) throw containerError();
   checkArchitecture(instance.architecture);
   const cards = Object.keys(config).flatMap(
     (key) => /^volatile\.(.+)(?<!\.last_state(?:\.vf)?)\.hwaddr$/.exec(key)?.[1] ?? [],
   );
   const ofType = (wanted: string) => devices.filter(([, { type }]) => type === wanted);
   if (!devices.some(isRoot) || (snapshots === undefined && cards.length > 0 && ofType('nic').length === 0)) {
-    throw new UsageError(`it lacks the devices of its profiles: ${WAY_OUT}`);
+    throw new UsageError(`it lacks the devices of its profiles: ${ADVICE}`);
   }
   const [tpm] = ofType('tpm');
   const dropped = [
     ...(snapshots ?? []).map(({ name }) => `snapshot ${name}`),
     ...Object.keys(config)
       .filter((key) => !KNOWN.test(key))
-      .map((key) => (key.startsWith('raw.qemu') ? `${key} ${RAW_QEMU}` : key)),
+      .map((key) => (key.startsWith('raw.qemu') ? `${key} ${RAW_QEMU_NOTE}` : key)),
     ...cards
       .filter((card) => !devices.some(([key]) => key === card))
-      .map((card) => `${card} (only its MAC is here: if a profile has the NIC, ${WAY_OUT})`),
+      .map((card) => `${card} (only its MAC is here: if a profile has the NIC, ${ADVICE})`),
     ...devices.flatMap(([key, { type = '' }]) =>
       /^(?:disk|nic|none)$/.test(type) || key === tpm?.[0]
         ? []
-        : `${type} ${key}${/^(?:usb|pci|gpu)$/.test(type) ? ` ${PASSED}` : ''}`,
+        : `${type} ${key}${/^(?:usb|pci|gpu)$/.test(type) ? ` ${PASSTHROUGH_NOTE}` : ''}`,
     ),
   ];
   const own = (key: string, file: string): Part => ({

@@ -3,16 +3,16 @@ import { parseXml, XmlElement, XmlError } from '@rgrove/parse-xml';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import {
   checkArchitecture,
-  container,
+  containerError,
   countOf,
   type ForeignDisk,
   type ForeignNic,
   type ForeignVm,
   MIB,
-  otherOptions,
-  PASSED,
+  PASSTHROUGH_NOTE,
   type Part,
-  RAW_QEMU,
+  RAW_QEMU_NOTE,
+  unknownOptions,
 } from './foreign-vm.ts';
 
 type Element = XmlElement | undefined;
@@ -27,8 +27,8 @@ const KNOWN = {
   disk: /^(?:driver|source|target|address|alias|boot|backingStore|auth|encryption)$/,
   interface: /^(?:mac|source|model|target|address|alias|boot|vlan|link)$/,
 };
-/** Kinds of devices that every VM of n3x has. */
-const SAME = new Map([
+/** Devices that every VM of n3x has, by element name and kind. They are not reported as dropped. */
+const STANDARD_DEVICES = new Map([
   ['serial', ['pty']],
   ['console', ['pty']],
   ['input', ['tablet', 'mouse', 'keyboard']],
@@ -43,23 +43,23 @@ const BUS_BY_NAME = new Map([
 ]);
 
 /** The children with this name in any namespace, or all of them. */
-function all(parent: Element, name?: string): XmlElement[] {
+function childrenOf(parent: Element, name?: string): XmlElement[] {
   const elements = parent?.children.filter((one) => one instanceof XmlElement) ?? [];
   return elements.filter((one) => name === undefined || one.name.replace(/^.*:/, '') === name);
 }
 
 /** The text at a path like `os/type`, or the attribute at one like `os/type@arch`. Undefined if it is empty. */
-function at(from: Element, path: string): string | undefined {
+function textAt(from: Element, path: string): string | undefined {
   const [steps = '', attribute] = path.split('@');
   const found = steps
     .split('/')
     .filter(Boolean)
-    .reduce((parent, name): Element => all(parent, name)[0], from);
+    .reduce((parent, name): Element => childrenOf(parent, name)[0], from);
   return (attribute === undefined ? found?.text : found?.attributes[attribute])?.trim() || undefined;
 }
 
 function namesIn(parent: Element): string[] {
-  return all(parent).map(({ name }) => name);
+  return childrenOf(parent).map(({ name }) => name);
 }
 
 function domainOf(text: string): XmlElement {
@@ -82,187 +82,209 @@ function mibOf(key: string, size = '', unit = 'KiB'): number {
 }
 
 function memoryOf(domain: XmlElement, dropped: string[]): number {
-  const of = (name: string) => mibOf(`<${name}>`, at(domain, name), at(domain, `${name}@unit`));
-  const cells = all(all(all(domain, 'cpu')[0], 'numa')[0], 'cell');
+  const of = (name: string) => mibOf(`<${name}>`, textAt(domain, name), textAt(domain, `${name}@unit`));
+  const cells = childrenOf(childrenOf(childrenOf(domain, 'cpu')[0], 'numa')[0], 'cell');
   const mib =
-    at(domain, 'memory') === undefined && cells.length > 0
-      ? cells.reduce((sum, cell) => sum + mibOf('<cell>', at(cell, '@memory'), at(cell, '@unit')), 0)
+    textAt(domain, 'memory') === undefined && cells.length > 0
+      ? cells.reduce((sum, cell) => sum + mibOf('<cell>', textAt(cell, '@memory'), textAt(cell, '@unit')), 0)
       : of('memory');
-  if (Number(at(domain, 'currentMemory')) > 0 && of('currentMemory') < mib) dropped.push('currentMemory');
+  if (Number(textAt(domain, 'currentMemory')) > 0 && of('currentMemory') < mib) dropped.push('currentMemory');
   return mib;
 }
 
-function rankOf(device: XmlElement): number {
-  return Number(at(device, 'boot@order') ?? Number.MAX_SAFE_INTEGER);
+function bootRankOf(device: XmlElement): number {
+  return Number(textAt(device, 'boot@order') ?? Number.MAX_SAFE_INTEGER);
 }
 
 function isDisk(drive: XmlElement): boolean {
-  return ['disk', 'lun'].includes(at(drive, '@device') ?? 'disk');
+  return ['disk', 'lun'].includes(textAt(drive, '@device') ?? 'disk');
 }
 
 function busOf(disk: XmlElement): string {
-  return at(disk, 'target@bus') ?? BUS_BY_NAME.get(at(disk, 'target@dev')?.slice(0, 2) ?? '') ?? 'unknown';
+  return textAt(disk, 'target@bus') ?? BUS_BY_NAME.get(textAt(disk, 'target@dev')?.slice(0, 2) ?? '') ?? 'unknown';
 }
 
-/** Without boot elements, buses count as they first appear, and disks by their names. */
+/**
+ * Sorts disks by their `<boot order>`. Without it, buses come in order of first appearance, and the disks of a bus by
+ * name.
+ */
 function inBootOrder(disks: readonly XmlElement[]): XmlElement[] {
   const buses = disks.map(busOf);
-  const name = (disk: XmlElement) => (at(disk, 'target@dev') ?? '').padStart(8);
+  const name = (disk: XmlElement) => (textAt(disk, 'target@dev') ?? '').padStart(8);
   return disks.toSorted(
     (a, b) =>
-      rankOf(a) - rankOf(b) || buses.indexOf(busOf(a)) - buses.indexOf(busOf(b)) || (name(a) < name(b) ? -1 : 1),
+      bootRankOf(a) - bootRankOf(b) ||
+      buses.indexOf(busOf(a)) - buses.indexOf(busOf(b)) ||
+      (name(a) < name(b) ? -1 : 1),
   );
 }
 
 function diskOf(disk: XmlElement, devices: Element, dropped: string[]): ForeignDisk {
-  const key = at(disk, 'target@dev');
+  const key = textAt(disk, 'target@dev');
   if (key === undefined) throw new UsageError('a <disk> has no <target dev="...">: add one');
-  dropped.push(...otherOptions(key, namesIn(disk), KNOWN.disk));
-  const path = at(disk, 'source@file') ?? at(disk, 'source@dev');
-  const volume = at(disk, 'source@volume');
-  const controller = all(devices, 'controller').find(
-    (one) => at(one, '@type') === 'scsi' && (at(one, '@index') ?? '0') === (at(disk, 'address@controller') ?? '0'),
+  dropped.push(...unknownOptions(key, namesIn(disk), KNOWN.disk));
+  const path = textAt(disk, 'source@file') ?? textAt(disk, 'source@dev');
+  const volume = textAt(disk, 'source@volume');
+  const controller = childrenOf(devices, 'controller').find(
+    (one) =>
+      textAt(one, '@type') === 'scsi' && (textAt(one, '@index') ?? '0') === (textAt(disk, 'address@controller') ?? '0'),
   );
-  const model = at(controller, '@model') ?? 'lsilogic';
-  const layer = [...namesIn(disk), ...namesIn(all(disk, 'source')[0])].find((one) =>
+  const model = textAt(controller, '@model') ?? 'lsilogic';
+  const layer = [...namesIn(disk), ...namesIn(childrenOf(disk, 'source')[0])].find((one) =>
     /^(?:encryption|slices)$/.test(one),
   );
   const elsewhere = volume
-    ? `\`virsh vol-path ${volume} --pool ${at(disk, 'source@pool')}\` shows where it is`
+    ? `\`virsh vol-path ${volume} --pool ${textAt(disk, 'source@pool')}\` shows where it is`
     : 'copy it with `qemu-img convert`';
   return {
     key,
     path,
     where: path ? `it was ${path}` : elsewhere,
     bus: busOf(disk) === 'scsi' && !model.startsWith('virtio') ? model : busOf(disk),
-    format: at(disk, 'driver@type') ?? 'raw',
-    obstacle: layer ? `has <${layer}>` : at(disk, 'backingStore@type') && 'has a backing file',
+    format: textAt(disk, 'driver@type') ?? 'raw',
+    obstacle: layer ? `has <${layer}>` : textAt(disk, 'backingStore@type') && 'has a backing file',
   };
 }
 
-/** A guest finds its cards by their PCI addresses, whatever their order in the file. */
+/**
+ * Sorts the cards by PCI address, if they all have one. The guest sees them in that order, whatever their order in the
+ * file.
+ */
 function inGuestOrder(nics: readonly XmlElement[]): readonly XmlElement[] {
   const addressOf = (nic: XmlElement) =>
-    ['bus', 'slot', 'function'].reduce((sum, part) => sum * 256 + Number(at(nic, `address@${part}`) ?? 0), 0);
+    ['bus', 'slot', 'function'].reduce((sum, part) => sum * 256 + Number(textAt(nic, `address@${part}`) ?? 0), 0);
   return nics.every((nic) => addressOf(nic) > 0) ? nics.toSorted((a, b) => addressOf(a) - addressOf(b)) : nics;
 }
 
 function nicOf(nic: XmlElement, key: string, place: number, dropped: string[]): ForeignNic[] {
-  if (at(nic, 'link@state') === 'down') {
+  if (textAt(nic, 'link@state') === 'down') {
     dropped.push(`${key} (disconnected)`);
     return [];
   }
-  dropped.push(...otherOptions(key, namesIn(nic), KNOWN.interface));
-  const type = at(nic, '@type') ?? 'unknown';
-  const vlan = at(nic, 'vlan/tag@id');
-  const link = at(nic, 'source@network') ?? at(nic, 'source@bridge') ?? at(nic, 'source@dev') ?? type;
-  const model = at(nic, 'model@type')?.replace(/^virtio-.*/, 'virtio') ?? (type === 'hostdev' ? type : 'rtl8139');
-  return [{ key, model, mac: at(nic, 'mac@address'), link, vlan, place }];
+  dropped.push(...unknownOptions(key, namesIn(nic), KNOWN.interface));
+  const type = textAt(nic, '@type') ?? 'unknown';
+  const vlan = textAt(nic, 'vlan/tag@id');
+  const link = textAt(nic, 'source@network') ?? textAt(nic, 'source@bridge') ?? textAt(nic, 'source@dev') ?? type;
+  const model = textAt(nic, 'model@type')?.replace(/^virtio-.*/, 'virtio') ?? (type === 'hostdev' ? type : 'rtl8139');
+  return [{ key, model, mac: textAt(nic, 'mac@address'), link, vlan, place }];
 }
 
-/** `secure` on a loader only says what it can do. The keys in the variables switch Secure Boot on. */
+/**
+ * Reads the firmware type and the location of the UEFI variables. `secure` on a loader only means that it supports
+ * Secure Boot. The keys in the variables switch it on.
+ */
 function firmwareOf(os: Element, name: string | undefined, dropped: string[]) {
-  const loader = at(os, 'loader');
-  const isUefi = at(os, '@firmware') === 'efi' || at(os, 'loader@type') === 'pflash' || /ovmf|edk2/i.test(loader ?? '');
+  const loader = textAt(os, 'loader');
+  const isUefi =
+    textAt(os, '@firmware') === 'efi' || textAt(os, 'loader@type') === 'pflash' || /ovmf|edk2/i.test(loader ?? '');
   if (!isUefi && loader !== undefined) dropped.push(`its own firmware (${loader})`);
   if (!isUefi) return { firmware: 'bios', obeysKeys: false, variables: undefined } as const;
   const feature = (wanted: string) =>
-    at(
-      all(all(os, 'firmware')[0]).find((one) => at(one, '@name') === wanted),
+    textAt(
+      childrenOf(childrenOf(os, 'firmware')[0]).find((one) => textAt(one, '@name') === wanted),
       '@enabled',
     );
-  const secure = feature('secure-boot') ?? at(os, 'loader@secure');
+  const secure = feature('secure-boot') ?? textAt(os, 'loader@secure');
   const obeysKeys = secure === undefined ? loader === undefined || /secboot|[.-]ms[.-]/.test(loader) : secure === 'yes';
   const keys = feature('enrolled-keys');
-  const hasKeys = keys === undefined ? /secboot|[.-]ms[.-]/.test(at(os, 'nvram@template') ?? '') : keys === 'yes';
+  const hasKeys = keys === undefined ? /secboot|[.-]ms[.-]/.test(textAt(os, 'nvram@template') ?? '') : keys === 'yes';
   const path =
-    at(os, 'nvram') ??
-    at(os, 'nvram/source@file') ??
-    at(os, 'nvram/source@dev') ??
+    textAt(os, 'nvram') ??
+    textAt(os, 'nvram/source@file') ??
+    textAt(os, 'nvram/source@dev') ??
     `/var/lib/libvirt/qemu/nvram/${name}_VARS.fd`;
-  const isStateless = at(os, 'loader@stateless') === 'yes' || at(os, 'loader@type') === 'rom';
+  const isStateless = textAt(os, 'loader@stateless') === 'yes' || textAt(os, 'loader@type') === 'rom';
   const variables = isStateless ? undefined : { key: 'nvram', path, where: `it was ${path}` };
   return { firmware: obeysKeys && hasKeys ? 'secure' : 'uefi', obeysKeys, variables } as const;
 }
 
 function tpmOf(devices: Element, uuid: string | undefined, dropped: string[]): Part | undefined {
-  const [tpm, ...others] = all(devices, 'tpm');
+  const [tpm, ...others] = childrenOf(devices, 'tpm');
   dropped.push(...others.map(() => 'another tpm'));
   if (tpm === undefined) return undefined;
-  const isOld = at(tpm, 'backend@version') === '1.2';
-  if (isOld || at(tpm, 'backend@type') !== 'emulator') {
+  const isOld = textAt(tpm, 'backend@version') === '1.2';
+  if (isOld || textAt(tpm, 'backend@type') !== 'emulator') {
     dropped.push(`tpm (${isOld ? 'a TPM 1.2' : 'a TPM of the host'} with its keys)`);
     return undefined;
   }
-  const path = at(tpm, 'backend/source@path') ?? `/var/lib/libvirt/swtpm/${uuid ?? 'UUID'}/tpm2`;
+  const path = textAt(tpm, 'backend/source@path') ?? `/var/lib/libvirt/swtpm/${uuid ?? 'UUID'}/tpm2`;
   return { key: 'tpm', path, where: `it was ${path}` };
 }
 
 function systemOf(domain: XmlElement): ForeignVm['os'] {
-  const id = at(domain, 'metadata/libosinfo/os@id');
-  if (id === undefined) return namesIn(all(domain, 'features')[0]).includes('hyperv') ? 'windows' : 'other';
+  const id = textAt(domain, 'metadata/libosinfo/os@id');
+  if (id === undefined) return namesIn(childrenOf(domain, 'features')[0]).includes('hyperv') ? 'windows' : 'other';
   if (id.includes('microsoft.com/win')) return 'windows';
   return /bsd|solaris|dos\b|haiku|apple|netware|unknown/.test(id) ? 'other' : 'linux';
 }
 
-function* leftOut(domain: XmlElement, devices: Element): Generator<string> {
+/** Yields a description of each setting and device that the import drops. */
+function* droppedSettings(domain: XmlElement, devices: Element): Generator<string> {
   for (const name of namesIn(domain))
-    if (!KNOWN.domain.test(name)) yield name.endsWith('commandline') ? `${name} ${RAW_QEMU}` : name;
-  for (const part of ['os', 'features'] as const) yield* otherOptions(part, namesIn(all(domain, part)[0]), KNOWN[part]);
-  yield* otherOptions('cpu', new Set(namesIn(all(domain, 'cpu')[0])), /^$/);
-  for (const one of all(devices)) {
+    if (!KNOWN.domain.test(name)) yield name.endsWith('commandline') ? `${name} ${RAW_QEMU_NOTE}` : name;
+  for (const part of ['os', 'features'] as const)
+    yield* unknownOptions(part, namesIn(childrenOf(domain, part)[0]), KNOWN[part]);
+  yield* unknownOptions('cpu', new Set(namesIn(childrenOf(domain, 'cpu')[0])), /^$/);
+  for (const one of childrenOf(devices)) {
     const kind =
-      at(one, 'target@name') ?? at(one, 'target@dir') ?? at(one, '@type') ?? at(one, '@model') ?? at(one, 'model@type');
+      textAt(one, 'target@name') ??
+      textAt(one, 'target@dir') ??
+      textAt(one, '@type') ??
+      textAt(one, '@model') ??
+      textAt(one, 'model@type');
     const text = kind === undefined ? one.name : `${one.name} ${kind}`;
-    if (!KNOWN.devices.test(one.name) && kind !== 'none' && !SAME.get(one.name)?.includes(kind ?? ''))
-      yield one.name === 'hostdev' ? `${text} ${PASSED}` : text;
+    if (!KNOWN.devices.test(one.name) && kind !== 'none' && !STANDARD_DEVICES.get(one.name)?.includes(kind ?? ''))
+      yield one.name === 'hostdev' ? `${text} ${PASSTHROUGH_NOTE}` : text;
     if (one.name !== 'disk' || isDisk(one) || !namesIn(one).includes('source')) continue;
-    const file = at(one, 'source@file');
-    yield `${at(one, '@device') === 'cdrom' ? 'CD-ROM' : 'floppy'} ${at(one, 'target@dev')}${file ? ` (${file})` : ''}`;
+    const file = textAt(one, 'source@file');
+    yield `${textAt(one, '@device') === 'cdrom' ? 'CD-ROM' : 'floppy'} ${textAt(one, 'target@dev')}${file ? ` (${file})` : ''}`;
   }
 }
 
-/** libvirt also takes a uuid without dashes. */
+/** Reads the UUID in the element `name`. Adds its dashes if they are missing, which libvirt allows. */
 function uuidAt(domain: XmlElement, name: string): string | undefined {
-  return at(domain, name)?.replace(/^(\w{8})(\w{4})(\w{4})(\w{4})(\w{12})$/, '$1-$2-$3-$4-$5');
+  return textAt(domain, name)?.replace(/^(\w{8})(\w{4})(\w{4})(\w{4})(\w{12})$/, '$1-$2-$3-$4-$5');
 }
 
-/** Throws `UsageError`. */
+/** Parses the XML of a domain. Throws `UsageError`. */
 export function readLibvirt(text: string): ForeignVm {
   const domain = domainOf(text);
-  const [os] = all(domain, 'os');
-  const [devices] = all(domain, 'devices');
-  if (at(os, 'type') === 'exe' || at(domain, '@type') === 'lxc') throw container();
-  checkArchitecture(at(os, 'type@arch'));
-  if ((at(os, 'type') ?? 'hvm') !== 'hvm' || at(os, 'kernel') !== undefined) {
+  const [os] = childrenOf(domain, 'os');
+  const [devices] = childrenOf(domain, 'devices');
+  if (textAt(os, 'type') === 'exe' || textAt(domain, '@type') === 'lxc') throw containerError();
+  checkArchitecture(textAt(os, 'type@arch'));
+  if ((textAt(os, 'type') ?? 'hvm') !== 'hvm' || textAt(os, 'kernel') !== undefined) {
     throw new UsageError(
       'its host loads its kernel: install a boot loader in the guest, and make it an hvm without <kernel>',
     );
   }
-  const dropped = [...leftOut(domain, devices)];
-  const name = at(domain, 'name');
-  const disks = all(devices, 'disk').filter(isDisk);
-  const nics = all(devices, 'interface');
-  const first = all(os, 'boot')
-    .map((one) => at(one, '@dev'))
+  const dropped = [...droppedSettings(domain, devices)];
+  const name = textAt(domain, 'name');
+  const disks = childrenOf(devices, 'disk').filter(isDisk);
+  const nics = childrenOf(devices, 'interface');
+  const first = childrenOf(os, 'boot')
+    .map((one) => textAt(one, '@dev'))
     .find((one) => one === 'network' || (one === 'hd' && disks.length > 0));
   return {
     name,
-    vcpu: countOf('<vcpu>', at(domain, 'vcpu@current') ?? at(domain, 'vcpu') ?? '1'),
+    vcpu: countOf('<vcpu>', textAt(domain, 'vcpu@current') ?? textAt(domain, 'vcpu') ?? '1'),
     memoryMib: memoryOf(domain, dropped),
     os: systemOf(domain),
-    hasLocalTime: /localtime|timezone/.test(at(domain, 'clock@basis') ?? at(domain, 'clock@offset') ?? ''),
+    hasLocalTime: /localtime|timezone/.test(textAt(domain, 'clock@basis') ?? textAt(domain, 'clock@offset') ?? ''),
     ...firmwareOf(os, name, dropped),
-    machine: at(os, 'type@machine') ?? 'pc',
+    machine: textAt(os, 'type@machine') ?? 'pc',
     uuid: uuidAt(domain, 'hwuuid') ?? uuidAt(domain, 'uuid'),
     disks: inBootOrder(disks).map((disk) => diskOf(disk, devices, dropped)),
     nics: nics.flatMap((nic, position) => nicOf(nic, `net${position}`, inGuestOrder(nics).indexOf(nic), dropped)),
     bootsFromNet:
-      first === 'network' || nics.some((nic) => rankOf(nic) < Math.min(Number.MAX_SAFE_INTEGER, ...disks.map(rankOf))),
+      first === 'network' ||
+      nics.some((nic) => bootRankOf(nic) < Math.min(Number.MAX_SAFE_INTEGER, ...disks.map(bootRankOf))),
     tpm: tpmOf(devices, uuidAt(domain, 'uuid'), dropped),
-    hadCloudInit: all(devices, 'disk').some((one) => /cloud-?init|cidata|seed/i.test(at(one, 'source@file') ?? '')),
-    wasRunning: Number(at(domain, '@id')) > 0,
-    description: [at(domain, 'title'), at(domain, 'description')].filter(Boolean).join('\n\n'),
+    hadCloudInit: childrenOf(devices, 'disk').some((one) =>
+      /cloud-?init|cidata|seed/i.test(textAt(one, 'source@file') ?? ''),
+    ),
+    wasRunning: Number(textAt(domain, '@id')) > 0,
+    description: [textAt(domain, 'title'), textAt(domain, 'description')].filter(Boolean).join('\n\n'),
     dropped,
   };
 }

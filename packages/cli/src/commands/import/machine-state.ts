@@ -1,8 +1,11 @@
-/** The formats of UEFI variables and of a TPM's state. */
+/** Parses the binary formats of a UEFI variable store and of a TPM's state. */
 
 /** The vendor and name of the platform key, as they follow each other in a store (UEFI specification, 3.3). */
 const PLATFORM_KEY = Buffer.from('61dfe48bca93d211aa0d00e098032b8c50004b000000', 'hex');
-/** A variable's state is so many bytes before its vendor, and has this value while the variable exists. */
+/**
+ * The offset of a variable's state byte, backwards from its vendor GUID. The byte equals `ADDED` while the variable
+ * exists.
+ */
 const STATE_BEFORE = 42;
 const ADDED = 0x3f;
 /** The header of swtpm's `file://` backend: "swtpmlin" backwards, and a table of 15 parts. */
@@ -12,7 +15,10 @@ const LINEAR_HEADER = 192;
 const BLOB_HEADER = 10;
 const ENCRYPTED = 1;
 
-/** The size that a firmware volume gives itself. Undefined if the bytes are none, or only a part of one. */
+/**
+ * Returns the size in the header of a firmware volume. Returns undefined if the bytes are not a firmware volume, or are
+ * truncated.
+ */
 export function variablesSize(bytes: Buffer): number | undefined {
   const size = bytes.toString('latin1', 40, 44) === '_FVH' ? bytes.readUInt32LE(32) : undefined;
   return size !== undefined && size <= bytes.length ? size : undefined;
@@ -29,8 +35,8 @@ export function hasPlatformKey(store: Buffer): boolean {
 }
 
 /**
- * The permanent state of a TPM for swtpm's `file://` backend, from such a file or from a tpm2-00.permall. Undefined if it
- * is neither, or is encrypted.
+ * Converts a TPM's permanent state to the format of swtpm's `file://` backend. The input is a file of that backend, or
+ * a tpm2-00.permall. Returns undefined if it is neither, or is encrypted.
  */
 export function linearTpmState(bytes: Buffer): Buffer | undefined {
   const isLinear = bytes.length >= LINEAR_HEADER && bytes.toString('latin1', 0, 8) === LINEAR_MAGIC;
@@ -41,7 +47,7 @@ export function linearTpmState(bytes: Buffer): Buffer | undefined {
   const state = Buffer.alloc(Math.ceil((LINEAR_HEADER + blob.length) / 4096) * 4096);
   state.write(`${LINEAR_MAGIC}\x01`, 'latin1');
   state.writeUInt16LE(LINEAR_HEADER, 10);
-  // The first part: its offset, its length, and its room.
+  // The table entry of the first part: offset, length and allocated size.
   state.writeUInt32LE(LINEAR_HEADER, 12);
   state.writeUInt32LE(blob.length, 16);
   state.writeUInt32LE(state.length - LINEAR_HEADER, 20);

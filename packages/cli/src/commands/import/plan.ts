@@ -29,11 +29,13 @@ export interface Plan extends Extras {
   readonly spec: VmSpecInput & {
     source: { kind: 'inline'; volumes: Volume[]; interfaces: InterfaceInput[]; boot: Boot };
   };
-  /** By the names of the volumes. */
+  /** The data to upload, keyed by volume name. */
   readonly contents: ReadonlyMap<string, Content>;
 }
 
-/** The nearest name that n3x allows. `prefix` goes before one that starts with no letter. */
+/**
+ * Converts `text` to the closest name that n3x allows. `prefix` is prepended if the name would not start with a letter.
+ */
 export function nameLike(text: string, prefix: string): string {
   const plain = text
     .normalize('NFKD')
@@ -44,6 +46,10 @@ export function nameLike(text: string, prefix: string): string {
   return (/^[a-z]/.test(plain) ? plain : `${prefix}-${plain}`).slice(0, 60).replace(/-$/, '');
 }
 
+/**
+ * Plans a volume for each disk in `found`, for the UEFI variables and for the TPM. A disk keeps its bus if n3x supports
+ * that bus and it has a free port.
+ */
 function volumesOf(vm: ForeignVm, found: ReadonlyMap<string, Content>, { pool }: Choices, findings: Findings) {
   const volumes: Volume[] = [];
   const contents: Map<string, Content> = new Map();
@@ -58,7 +64,8 @@ function volumesOf(vm: ForeignVm, found: ReadonlyMap<string, Content>, { pool }:
   const excluded: string[] = [];
   const free: Record<Boot['diskBus'], number> = { virtio: VOLUMES_MAX, scsi: VOLUMES_MAX, ...DISK_PORTS };
   for (const { key, bus: was, isExcluded } of vm.disks.filter((one) => found.has(one.key))) {
-    // Every system has a driver for SATA, apart from the kernels of Linux for clouds.
+    // The fallback is SATA, which every system supports except Linux cloud kernels. So Linux gets SCSI, unless the disk
+    // was on IDE.
     const choices = [
       ...DISK_BUSES.filter((one) => one === was),
       vm.os === 'linux' && was !== 'ide' ? 'scsi' : 'sata',
@@ -91,13 +98,15 @@ function volumesOf(vm: ForeignVm, found: ReadonlyMap<string, Content>, { pool }:
   return { volumes, contents, excluded };
 }
 
+/** Plans the interfaces from the original's cards and the `--net` flags, and chooses one NIC model for all of them. */
 function networkOf({ nics }: ForeignVm, { net, newMacs }: Choices, { problems, changed, dropped, notes }: Findings) {
   const asked = net?.join() === 'none' ? nics.map(() => 'none') : (net ?? nics.map(() => 'user'));
   if (asked.length < nics.length) {
     const all = nics.map(({ key, link, vlan }) => `${key} on ${link}${vlan ? ` with VLAN ${vlan}` : ''}`).join(', ');
     problems.push(`it has ${nics.length} interfaces (${all}): give one --net for each, in this order`);
   }
-  // `--net` follows the file, and the VM keeps the order that its guest saw. Further cards come last.
+  // The `--net` flags match the cards in file order, but the VM keeps the order that its guest saw. Additional cards
+  // come last.
   const cards = asked
     .map((text, at) => ({ text, was: nics[at], place: nics[at]?.place ?? Number.MAX_SAFE_INTEGER }))
     .filter(({ text }) => text !== 'none')
@@ -127,7 +136,10 @@ function networkOf({ nics }: ForeignVm, { net, newMacs }: Choices, { problems, c
   return { interfaces, nic };
 }
 
-/** What a guest with a fixed address needs on each of its networks. `networks` are those that the user may see. */
+/**
+ * Returns notes on what a guest with a fixed address needs on each of its networks. `networks` are those that the user
+ * may see.
+ */
 export function addressNotes({ spec }: Plan, networks: readonly { name: string; spec: NetworkSpec }[]): string[] {
   const notes = spec.source.interfaces.flatMap((one) => {
     if (one.type === 'user') return 'with --net user, the guest must get its address by DHCP';
@@ -141,6 +153,10 @@ export function addressNotes({ spec }: Plan, networks: readonly { name: string; 
   return [...new Set(notes)];
 }
 
+/**
+ * Chooses the machine type, firmware and related boot settings. `hasKeys` says whether the imported UEFI variables
+ * contain Secure Boot keys, if that is known.
+ */
 function machineOf(vm: ForeignVm, hasKeys: boolean | undefined, { changed, dropped, notes }: Findings) {
   const machine = vm.machine.includes('q35') ? 'q35' : 'i440fx';
   if (vm.machine !== 'pc' && vm.machine !== 'q35')
@@ -193,7 +209,7 @@ export function planImport(
     // With a seed of n3x, cloud-init would see a new instance, and replace host keys, host name and network.
     cloudInit: false,
   });
-  // Users of Home Assistant OS switch it off in the firmware's menu, and only the variables record that.
+  // Users of Home Assistant OS switch Secure Boot off in the firmware's menu, and only the variables record that.
   if (boot.firmware === 'secure' && !contents.has(EFI_VOLUME.name))
     notes.push(
       'new variables enforce Secure Boot: for an unsigned system, use `n3xctl vm update --firmware uefi` before its first start',

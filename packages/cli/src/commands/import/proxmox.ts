@@ -3,17 +3,17 @@ import { join } from 'node:path';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import {
   checkArchitecture,
-  container,
+  containerError,
   countOf,
   type ForeignDisk,
   type ForeignNic,
   type ForeignVm,
   isOn,
-  otherOptions,
-  PASSED,
+  PASSTHROUGH_NOTE,
   type Part,
   propertiesOf,
-  RAW_QEMU,
+  RAW_QEMU_NOTE,
+  unknownOptions,
 } from './foreign-vm.ts';
 
 type Settings = ReadonlyMap<string, string>;
@@ -22,11 +22,14 @@ type Settings = ReadonlyMap<string, string>;
 const BUSES = ['ide', 'scsi', 'virtio', 'sata'];
 const MODEL = /^(?:virtio|e1000.*|i8255\w+|ne2k_\w+|pcnet|rtl8139|vmxnet3)$/;
 const CLOUD_INIT = /[:/](?:vm-\d+-)?cloudinit(?:\.(?:raw|qcow2?|qed|vmdk|cloop))?(?:,|$)/;
-/** Keys that are read here, that are only records of Proxmox, or whose device every VM of n3x has. */
+/**
+ * Keys that are not reported as dropped: this file reads them, they are only Proxmox's bookkeeping, or every VM of n3x
+ * has their device.
+ */
 const KNOWN =
   /^(?:(?:ide|scsi|virtio|sata|net)\d+|name|arch|sockets|smp|cores|vcpus|cpu|memory|ostype|localtime|bios|machine|smbios1|boot|bootdisk|scsihw|efidisk0|tpmstate0|tags|protection|digest|meta|parent|agent|tablet|rng0)$/;
 /** Settings that ask for what n3x does anyway. */
-const SAME = ['numa 0', 'balloon 0', 'kvm 1', 'acpi 1', 'onboot 0', 'serial0 socket', 'vga std'];
+const STANDARD_SETTINGS = ['numa 0', 'balloon 0', 'kvm 1', 'acpi 1', 'onboot 0', 'serial0 socket', 'vga std'];
 
 /** The changes in a line of the section PENDING. Values are left out, because one may be a password. */
 function pendingIn(line: string): string[] {
@@ -35,7 +38,10 @@ function pendingIn(line: string): string[] {
   return (value.match(/[\w-]+/g) ?? []).map((one) => `removal of ${one}`);
 }
 
-/** The current settings. The sections after them are snapshots, and changes that the guest has not seen yet. */
+/**
+ * Parses the current settings and the description. The sections after them hold snapshots and pending changes, which
+ * are added to `dropped`.
+ */
 function settingsOf(text: string, dropped: string[]): { settings: Settings; description: string } {
   const settings = new Map<string, string>();
   const lines: string[] = [];
@@ -67,19 +73,22 @@ function settingsOf(text: string, dropped: string[]): { settings: Settings; desc
   return { settings, description: decoded(lines.join('\n')) };
 }
 
-/** Proxmox writes some bytes of a description as `%3A`. A file from an editor may have any other `%`. */
+/**
+ * Decodes escapes like `%3A`, which Proxmox writes in a description. Any other `%` is kept, because a hand-edited file
+ * may contain one.
+ */
 function decoded(text: string): string {
   return text.replace(/(?:%[0-9a-f]{2})+/gi, (bytes) => Buffer.from(bytes.replaceAll('%', ''), 'hex').toString());
 }
 
-function leftOut(key: string, value: string): string {
+function describeDropped(key: string, value: string): string {
   if (/^unused\d+$/.test(key)) return `detached disk ${key} (${value})`;
   if (/^virtiofs\d+$/.test(key)) return `shared directory ${key}`;
-  if (/^(?:hostpci|usb)\d+$/.test(key) && !value.includes('spice')) return `${key} ${PASSED}`;
-  return key === 'args' ? `${key} ${RAW_QEMU}` : key;
+  if (/^(?:hostpci|usb)\d+$/.test(key) && !value.includes('spice')) return `${key} ${PASSTHROUGH_NOTE}`;
+  return key === 'args' ? `${key} ${RAW_QEMU_NOTE}` : key;
 }
 
-function numbered(settings: Settings, prefix: string): string[] {
+function numberedKeys(settings: Settings, prefix: string): string[] {
   const numberOf = (key: string) => Number(key.slice(prefix.length));
   return [...settings.keys()]
     .filter((key) => new RegExp(`^${prefix}\\d+$`).test(key))
@@ -99,14 +108,14 @@ function driveOf(settings: Settings, key: string): { part: Part; volume: string;
 function disksOf(settings: Settings, dropped: string[]): ForeignDisk[] {
   const controller = settings.get('scsihw') ?? 'lsi';
   return BUSES.flatMap((bus) =>
-    numbered(settings, bus).flatMap((key) => {
+    numberedKeys(settings, bus).flatMap((key) => {
       const { part, volume, options } = driveOf(settings, key);
       if (volume === 'none' || CLOUD_INIT.test(volume)) return [];
       if (options.get('media') === 'cdrom' || volume === 'cdrom') {
         dropped.push(`CD-ROM ${key} (${volume})`);
         return [];
       }
-      dropped.push(...otherOptions(key, options.keys(), /^(?:file|volume|size|format|media|discard|backup)$/));
+      dropped.push(...unknownOptions(key, options.keys(), /^(?:file|volume|size|format|media|discard|backup)$/));
       const [, size, unit] = /^(\d+(?:\.\d+)?)([KMGT])?$/.exec(options.get('size') ?? '') ?? [];
       return {
         ...part,
@@ -120,7 +129,7 @@ function disksOf(settings: Settings, dropped: string[]): ForeignDisk[] {
 }
 
 function nicsOf(settings: Settings, dropped: string[]): ForeignNic[] {
-  return numbered(settings, 'net').flatMap((key) => {
+  return numberedKeys(settings, 'net').flatMap((key) => {
     const options = propertiesOf(settings.get(key), 'model');
     if (isOn(options.get('link_down'))) {
       dropped.push(`${key} (disconnected)`);
@@ -130,7 +139,7 @@ function nicsOf(settings: Settings, dropped: string[]): ForeignNic[] {
     if (model === undefined) throw new UsageError(`${key} names no model: write it like virtio=MAC,bridge=vmbr0`);
     const mac = options.get('macaddr') ?? options.get(model);
     options.delete(model);
-    dropped.push(...otherOptions(key, options.keys(), /^(?:model|macaddr|bridge|tag|link_down)$/));
+    dropped.push(...unknownOptions(key, options.keys(), /^(?:model|macaddr|bridge|tag|link_down)$/));
     return {
       key,
       model,
@@ -142,12 +151,15 @@ function nicsOf(settings: Settings, dropped: string[]): ForeignNic[] {
   });
 }
 
-/** Keys of devices. The old form has letters: c for the disk in `bootdisk`, and n for the network. */
+/**
+ * Returns the keys of the devices in boot order. The legacy syntax uses letters: c for the disk in `bootdisk`, and n
+ * for the network.
+ */
 function bootOrder(settings: Settings, disks: readonly Part[]): string[] {
   const boot = propertiesOf(settings.get('boot'), 'legacy');
   const letters = new Map([
     ['c', settings.get('bootdisk') ?? disks[0]?.key],
-    ['n', numbered(settings, 'net')[0]],
+    ['n', numberedKeys(settings, 'net')[0]],
   ]);
   return (
     boot.get('order')?.split(/[;\s]+/) ?? [...(boot.get('legacy') ?? 'cdn')].flatMap((one) => letters.get(one) ?? [])
@@ -165,7 +177,10 @@ function firmwareOf(settings: Settings, dropped: string[]) {
   return { firmware: bios === 'ovmf' ? uefi : 'bios', obeysKeys: fits, variables: fits ? part : undefined } as const;
 }
 
-/** Without a line, Proxmox gives `kvm64`. The default of n3x has all of that, so the VM gets none. */
+/**
+ * Converts the `cpu` setting to a value for `--cpu`. Without the setting, Proxmox uses `kvm64`. n3x's default CPU has
+ * all features of that model, so the result is then undefined.
+ */
 function cpuOf(settings: Settings, dropped: string[]): string | undefined {
   const options = propertiesOf(settings.get('cpu'), 'cputype');
   if (options.size === 0) return undefined;
@@ -175,9 +190,11 @@ function cpuOf(settings: Settings, dropped: string[]): string | undefined {
     return undefined;
   }
   const flags = options.get('flags')?.split(';').filter(Boolean) ?? [];
-  // That one stands for vmx or svm, whichever the host has.
+  // The flag `nested-virt` stands for vmx or svm, whichever the host has.
   const nested = flags.filter((flag) => flag.endsWith('nested-virt'));
-  dropped.push(...otherOptions('cpu', [...options.keys(), ...nested], /^(?:cputype|flags|hidden|level|hv-vendor-id)$/));
+  dropped.push(
+    ...unknownOptions('cpu', [...options.keys(), ...nested], /^(?:cputype|flags|hidden|level|hv-vendor-id)$/),
+  );
   return [
     model === 'max' ? 'host' : model,
     ...flags.filter((flag) => !nested.includes(flag)),
@@ -193,7 +210,10 @@ function tpmOf(settings: Settings, dropped: string[]): Part | undefined {
   return undefined;
 }
 
-/** A backup still names the volumes of the original, which have newer data, or belong to another VM by now. */
+/**
+ * If the configuration comes from a backup, points the VM's parts at the files that `vma extract` writes. The
+ * configuration still names the original volumes, which may have newer data or belong to another VM by now.
+ */
 function withBackupFiles(vm: ForeignVm, text: string, directory: string | undefined): ForeignVm {
   const lines = [...text.matchAll(/^[ \t]*#qmdump#map:(\w+):([\w-]+):/gm)];
   const files = new Map(lines.map(([, key, device]) => [key, `disk-${device}.raw`]));
@@ -207,17 +227,20 @@ function withBackupFiles(vm: ForeignVm, text: string, directory: string | undefi
   return { ...vm, disks, variables: vm.variables && partOf(vm.variables), tpm: vm.tpm && partOf(vm.tpm) };
 }
 
-/** The configuration of an unpacked backup is in `directory`, with its disks. Throws `UsageError`. */
+/**
+ * Parses a VM's configuration. `directory` is where the file lies: the disks of an unpacked backup are next to it.
+ * Throws `UsageError`.
+ */
 export function readProxmox(text: string, directory?: string): ForeignVm {
   const dropped: string[] = [];
   const { settings, description } = settingsOf(text, dropped);
-  if (settings.has('rootfs')) throw container();
+  if (settings.has('rootfs')) throw containerError();
   checkArchitecture(settings.get('arch'));
   for (const [key, value] of settings)
-    if (!KNOWN.test(key) && !SAME.includes(`${key} ${value}`)) dropped.push(leftOut(key, value));
-  const main = (key: string, option: string) => {
+    if (!KNOWN.test(key) && !STANDARD_SETTINGS.includes(`${key} ${value}`)) dropped.push(describeDropped(key, value));
+  const mainOption = (key: string, option: string) => {
     const options = propertiesOf(settings.get(key), option);
-    dropped.push(...otherOptions(key, options.keys(), new RegExp(`^(?:${option}|base64)$`)));
+    dropped.push(...unknownOptions(key, options.keys(), new RegExp(`^(?:${option}|base64)$`)));
     return options.get(option);
   };
   const count = (key: string) => countOf(key, settings.get(key) ?? '1');
@@ -231,12 +254,12 @@ export function readProxmox(text: string, directory?: string): ForeignVm {
     name: settings.get('name'),
     vcpu: settings.has('vcpus') ? count('vcpus') : count(settings.has('sockets') ? 'sockets' : 'smp') * count('cores'),
     cpu: cpuOf(settings, dropped),
-    memoryMib: countOf('memory', main('memory', 'current') ?? '512'),
+    memoryMib: countOf('memory', mainOption('memory', 'current') ?? '512'),
     os,
     hasLocalTime: settings.has('localtime') ? isOn(settings.get('localtime')) : os === 'windows',
     ...firmwareOf(settings, dropped),
-    machine: main('machine', 'type') ?? 'pc',
-    uuid: main('smbios1', 'uuid'),
+    machine: mainOption('machine', 'type') ?? 'pc',
+    uuid: mainOption('smbios1', 'uuid'),
     disks: disks.toSorted((a, b) => rank(a) - rank(b)),
     nics,
     bootsFromNet: nics.some((nic) => rank(nic) < Math.min(order.length, ...disks.map(rank))),

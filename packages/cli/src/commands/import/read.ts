@@ -15,7 +15,7 @@ import type { Packed } from './incus-export.ts';
 
 type Manager = (typeof MANAGERS)[number];
 
-/** What a file has. */
+/** The VM that a file describes, and its manager. `packed` has the data of an Incus export. */
 export interface Original {
   readonly from: Manager;
   readonly vm: ForeignVm;
@@ -30,14 +30,15 @@ const UNPACKERS = [
   ['\x1f\x8b', createGunzip],
   ['\x28\xb5\x2f\xfd', createZstdDecompress],
 ] as const;
-/** Files that users may try, by their first bytes. */
-const OTHERS = [
+/** Error messages for unsupported files that users may try, by magic number. */
+const UNSUPPORTED = [
   ['VMA\0', 'it is a Proxmox backup: unpack it with `vma extract`, and import its qemu-server.conf'],
   ['QFI\xfb', 'it is a disk without a configuration: use `n3xctl image create`, and `n3xctl vm create --image`'],
   ['\xfd7zXZ', 'it is packed with xz: run `xz -dc FILE | n3xctl vm import -`'],
   ['BZh', 'it is packed with bzip2: run `bzip2 -dc FILE | n3xctl vm import -`'],
 ] as const;
 
+/** Returns a reader that decompresses gzip or zstd input. Returns `reader` itself for any other input. */
 async function unpacked(reader: ByteReader): Promise<ByteReader> {
   const head = (await reader.peek(4)).toString('latin1');
   const [, create] = UNPACKERS.find(([magic]) => head.startsWith(magic)) ?? [];
@@ -68,7 +69,7 @@ function managerOf(text: string): Manager | undefined {
 
 async function read(reader: ByteReader, file: string, asked: Manager | undefined): Promise<Original> {
   const head = await reader.peek(TAR_BLOCK);
-  const [, other] = OTHERS.find(([magic]) => head.toString('latin1').startsWith(magic)) ?? [];
+  const [, other] = UNSUPPORTED.find(([magic]) => head.toString('latin1').startsWith(magic)) ?? [];
   if (other !== undefined) throw new UsageError(other);
   const isExport = readTarHeader(head)?.name.startsWith('backup/') === true;
   const bytes = await reader.take(isExport ? 0 : TEXT_BYTES_MAX);
@@ -84,12 +85,15 @@ async function read(reader: ByteReader, file: string, asked: Manager | undefined
   return { from, vm: (await import('./incus.ts')).readIncus(text, directory) };
 }
 
-/** Reads the content of `file`. Throws `UsageError` that names it. */
+/**
+ * Reads the VM from `reader`, which has the content of `file`. `asked` is the value of `--from`. Throws a `UsageError`
+ * that names the file.
+ */
 export async function readOriginal(reader: ByteReader, file: string, asked?: Manager): Promise<Original> {
   try {
     return await read(await unpacked(reader), file, asked);
   } catch (error) {
-    // The readers of XML and of long lists run out of stack.
+    // Deeply nested XML and very long lists overflow the stack.
     if (error instanceof RangeError) throw new UsageError(printable(`cannot import ${inputName(file)}: ${TOO_DEEP}`));
     if (!(error instanceof UsageError)) throw error;
     throw new UsageError(printable(`cannot import ${inputName(file)}: ${error.message}`));

@@ -13,7 +13,10 @@ import type { ByteReader } from './byte-reader.ts';
 /** Maximum size of an extended header. A larger one counts as an entry of an unknown type. */
 const EXTENSION_BYTES_MAX = 1_048_576;
 
-/** The next entry, whose content follows in `reader`. Otherwise `end` at the end of the archive, or what is wrong with it. */
+/**
+ * Returns the next entry, whose content follows in `reader`. Returns `end` at the end of the archive, and `truncated`
+ * or `invalid` for a damaged archive.
+ */
 export async function nextTarEntry(reader: ByteReader): Promise<TarEntry | 'end' | 'truncated' | 'invalid'> {
   let extension: TarExtension = {};
   for (;;) {

@@ -1,6 +1,7 @@
 /**
- * Brings a planned VM into the cluster. Its disks go up as images, which are deleted when the volumes exist. The names of
- * the images tell their VM and their attempt, so the next attempt finds what a killed n3xctl has left.
+ * Creates a planned VM in the cluster. Its disks are uploaded as temporary images, which are deleted once the volumes
+ * exist. An image's name identifies its VM and the attempt, so the next attempt finds what a killed n3xctl has left
+ * behind.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import type { VmView } from '@n3x/core/api/schemas';
@@ -14,7 +15,7 @@ import { pollWithProgress } from '../../wait/poll.ts';
 import { waitForVm } from '../../wait/vm-wait.ts';
 import { uploadImage } from '../image/upload.ts';
 import { checkUnchanged } from './contents.ts';
-import { describe, protect } from './extras.ts';
+import { applyExtras, protect } from './extras.ts';
 import { MIB } from './foreign-vm.ts';
 import type { Plan } from './plan.ts';
 
@@ -22,13 +23,13 @@ import type { Plan } from './plan.ts';
 const VOLUMES_MS = 24 * 3_600_000;
 const TROUBLE_MS = 60_000;
 
-/** A complete VM, and notes about the settings that it has not got. */
+/** The imported VM, and notes about the settings that could not be applied. */
 interface Imported {
   readonly vm: VmView;
   readonly notes: readonly string[];
 }
 
-function prefixOf(name: string): string {
+function imagePrefixOf(name: string): string {
   return `import-${createHash('sha256').update(name).digest('hex').slice(0, 10)}-`;
 }
 
@@ -41,14 +42,17 @@ async function findVm(context: Context, name: string, deadline: Deadline): Promi
   }
 }
 
-/** Whether a VM still waits for such an image, and nobody has started or changed it. */
+/** Whether a volume of the VM still waits for an image with this prefix, and nobody has started or changed the VM. */
 function isUnfinished({ generation, power, spec: { source }, volumes = [] }: VmView, prefix: string): boolean {
   if (generation > 1 || power !== 'stopped' || source.kind !== 'inline') return false;
   return source.volumes.some(({ image }, at) => image?.startsWith(prefix) && volumes[at]?.created === false);
 }
 
-/** Deletes the images with this prefix, and a VM that is unfinished without them. It has its own time, even after `--timeout`. */
-async function sweep(context: Context, name: string, prefix: string): Promise<void> {
+/**
+ * Deletes the VM if its import is unfinished, and then the unused images with this prefix. It uses a fresh deadline, so
+ * it also works after `--timeout` has expired.
+ */
+async function cleanUp(context: Context, name: string, prefix: string): Promise<void> {
   const deadline = new Deadline(REQUEST_TIMEOUT_MS);
   const vm = await findVm(context, name, deadline);
   if (vm !== undefined && isUnfinished(vm, prefix)) await context.call('deleteVm', { deadline, params: { name } });
@@ -61,16 +65,16 @@ async function sweep(context: Context, name: string, prefix: string): Promise<vo
 
 /** Removes what earlier attempts have left, unless this is a dry run. Rejects if a VM has the name. */
 export async function claimName(context: Context, name: string, isDryRun: boolean): Promise<void> {
-  if (!isDryRun) await sweep(context, name, prefixOf(name));
+  if (!isDryRun) await cleanUp(context, name, imagePrefixOf(name));
   const vm = await findVm(context, name, context.requestDeadline());
   if (vm === undefined) return;
-  if (isDryRun && isUnfinished(vm, prefixOf(name)))
+  if (isDryRun && isUnfinished(vm, imagePrefixOf(name)))
     throw new N3xError(ERROR_CODES.conflict, `VM ${name} is an unfinished import: replace it without --dry-run`);
   if (!vm.deleting || isDryRun) {
     // A host finishes the volumes even if n3xctl was killed.
     const { source } = vm.spec;
     const isImported =
-      source.kind === 'inline' && source.volumes.some(({ image }) => image?.startsWith(prefixOf(name)));
+      source.kind === 'inline' && source.volumes.some(({ image }) => image?.startsWith(imagePrefixOf(name)));
     const origin = isImported && vm.volumes?.every(({ created }) => created) ? ' from a complete import' : '';
     throw new N3xError(
       ERROR_CODES.conflict,
@@ -80,7 +84,10 @@ export async function claimName(context: Context, name: string, isDryRun: boolea
   await waitForVm(context, { goal: 'gone', vm, deadline: context.deadline(WAIT_TIMEOUT_MS) });
 }
 
-/** Asks the cluster whether it takes the VM, and on which host. Rejects if none has room without preempting a VM. */
+/**
+ * Asks the cluster which host would take the VM. Rejects if no host has capacity without preempting a VM. Prefers a
+ * host with space for twice the volumes, because images and volumes coexist during the import.
+ */
 export async function chooseHost(
   context: Context,
   name: string,
@@ -114,6 +121,10 @@ export async function chooseHost(
   });
 }
 
+/**
+ * Waits until the host has created all volumes. Rejects if the VM is deleted, or its host keeps failing for
+ * `TROUBLE_MS`.
+ */
 function waitForVolumes(context: Context, { name, uid }: VmView): Promise<VmView> {
   const deadline = context.deadline(VOLUMES_MS);
   let trouble = '';
@@ -167,7 +178,7 @@ async function create(context: Context, name: string, plan: Plan, host: string, 
   const { vm } = await context.call('createVm', {
     body: { name, spec: { ...spec, source: { ...spec.source, volumes } }, power: 'stopped' },
   });
-  const notes = await describe(context, vm, plan);
+  const notes = await applyExtras(context, vm, plan);
   if (contents.size > 0) {
     // The scheduler gives a stopped VM no host, and only a host creates volumes.
     await context.call('placeVm', { params: { name }, body: { host } });
@@ -179,10 +190,13 @@ async function create(context: Context, name: string, plan: Plan, host: string, 
   return { vm: await context.call('getVm', { params: { name } }), notes };
 }
 
-/** Creates the stopped VM with its volumes on `host`. It leaves no image, and after a failure no unfinished VM. */
+/**
+ * Creates the stopped VM with its volumes on `host`. Always deletes the temporary images, and after a failure also the
+ * unfinished VM.
+ */
 export async function transfer(context: Context, name: string, plan: Plan, host: string): Promise<Imported> {
   using _ = context.terminal.delayExit?.();
-  const prefix = `${prefixOf(name)}${randomBytes(3).toString('hex')}-`;
+  const prefix = `${imagePrefixOf(name)}${randomBytes(3).toString('hex')}-`;
   try {
     return await create(context, name, plan, host, prefix);
   } catch (error) {
@@ -193,7 +207,7 @@ export async function transfer(context: Context, name: string, plan: Plan, host:
       cause: error,
     });
   } finally {
-    await sweep(context, name, prefix).catch(() =>
+    await cleanUp(context, name, prefix).catch(() =>
       context.note(`note: images named ${prefix}* may remain: the same command deletes them`),
     );
   }

@@ -1,4 +1,7 @@
-/** Reads a cluster of k3s, and runs k3s-node.sh in its VMs. */
+/**
+ * Gives the `k3s` verbs access to a k3s cluster: it reads the cluster's sets and VMs, and runs k3s-node.sh in the VMs
+ * through ssh.
+ */
 
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
@@ -18,20 +21,23 @@ import { openLogin, UNATTENDED } from '../guest/login.ts';
 import { finished, SSH_FAILED, start } from '../guest/programs.ts';
 import { clusterName, namesOf, ROLES, type Role, setOf } from './parts.ts';
 
-/** Time in ms for a verb, unless `--timeout` names one. Each VM may have to be built, and they start one by one. */
+/** Default timeout of a verb, in ms. It is long because each VM may need a build, and the VMs start one by one. */
 const WORK_MS = 1_800_000;
-/** Time in ms for a question to a node. */
-const ASK_MS = 45_000;
+/** Timeout, in ms, of a status query to a node. */
+const QUERY_MS = 45_000;
 const PAUSE_MS = 2_000;
 const OUTPUT_MAX = 1_048_576;
 const NODE_LINE =
   '{.metadata.name},{.status.nodeInfo.kubeletVersion},{.spec.unschedulable},{.status.conditions[?(@.type=="Ready")].status}';
 
-/** The query of a read on which a change depends. */
+/** Request options for a linearizable read. Used for reads that a change depends on. */
 export const FRESH = { query: { consistency: 'linearizable' } } as const;
 
 const stateSchema = z.enum(['ready', 'member', 'empty', 'removed']);
-/** `member`: it has data, and is not ready. `removed`: etcd has dropped it. `silent`: its VM does not answer. */
+/**
+ * The state of a node. `member`: it has data, but is not ready. `empty`: it has no data. `removed`: etcd has dropped
+ * it. `silent`: its VM does not answer.
+ */
 export type NodeState = z.infer<typeof stateSchema> | 'silent';
 
 /** A VM of the cluster. `name` is its name in Kubernetes. */
@@ -52,7 +58,7 @@ export function unknownK3s(name: string): N3xError {
   return new N3xError(ERROR_CODES.notFound, `k3s ${name} does not exist: see \`n3xctl k3s list\``);
 }
 
-/** One cluster, for the time of one command. */
+/** Access to one k3s cluster for the duration of one command. */
 export class K3s {
   readonly context: Context;
   readonly name: string;
@@ -63,19 +69,19 @@ export class K3s {
     this.context = context;
     this.name = clusterName(context.project, name);
     this.#flags = flags;
-    // ssh would only warn. It expands `~` and `%` itself.
+    // ssh would only warn about a missing key file. Paths with `~` or `%` are not checked, because ssh expands them.
     const { identity } = flags;
     if (identity !== undefined && !/^~|%/.test(identity) && !existsSync(resolve(context.terminal.cwd, identity)))
       throw new N3xError(ERROR_CODES.invalid, `--identity: ${identity} does not exist: name the file of a private key`);
   }
 
-  /** The end of the verb's time. */
+  /** The deadline of the whole verb. It starts at first use. */
   get deadline(): Deadline {
     this.#deadline ??= this.context.deadline(WORK_MS);
     return this.#deadline;
   }
 
-  /** The set of a role. Rejects if it is gone. */
+  /** Fetches the VM set of a role. Rejects if the set is missing or is being deleted. */
   async set(role: Role): Promise<SetView> {
     const { items } = await this.context.call('listSets', FRESH);
     const set = setOf(items, this.name, role);
@@ -89,7 +95,7 @@ export class K3s {
     throw this.refusal(`its set of ${role}s was deleted: finish with \`n3xctl k3s delete ${this.name}\``);
   }
 
-  /** Its VMs, by role and number. */
+  /** Fetches the cluster's VMs, ordered by role and number. */
   async nodes(roles: readonly Role[] = ROLES): Promise<K3sNode[]> {
     const nodes: K3sNode[] = [];
     const { items } = await this.context.call('listVms', FRESH);
@@ -102,7 +108,7 @@ export class K3s {
     return nodes;
   }
 
-  /** Runs a verb of k3s-node.sh, and gives its output. Rejects with its words if it fails. */
+  /** Runs a verb of k3s-node.sh on a node through ssh, and returns its stdout. Rejects with its stderr if it fails. */
   async run({ vm }: K3sNode, args: readonly string[], limitMs = this.deadline.remainingMs()): Promise<string> {
     const { terminal } = this.context;
     const login = await openLogin(this.context, vm, { ...this.#flags, user: 'root' }, new Deadline(PAUSE_MS));
@@ -121,11 +127,11 @@ export class K3s {
     throw new CommandFailure(ERROR_CODES.refused, `the login to ${vm.name} failed: ${ssh.said()}`, { hint });
   }
 
-  /** What a node says about itself. Rejects if it refuses the login. */
+  /** Asks a node for its state. Rejects if the node refuses the login. */
   async state(node: K3sNode): Promise<NodeState> {
     if (!['starting', 'running', 'unhealthy'].includes(node.vm.phase)) return 'silent';
     try {
-      return stateSchema.safeParse((await this.run(node, ['state'], ASK_MS)).trim()).data ?? 'silent';
+      return stateSchema.safeParse((await this.run(node, ['state'], QUERY_MS)).trim()).data ?? 'silent';
     } catch (error) {
       const code = error instanceof N3xError ? error.code : undefined;
       const hasStopped = !(error instanceof CommandFailure) && code === ERROR_CODES.refused;
@@ -149,12 +155,12 @@ export class K3s {
     );
   }
 
-  /** The nodes that Kubernetes knows, by name. */
+  /** Fetches Kubernetes' Node objects through `server`, keyed by node name. */
   async records(server: K3sNode): Promise<Map<string, { version: string; isCordoned: boolean; isReady: boolean }>> {
     const text = await this.run(
       server,
       ['kubectl', 'get', 'nodes', '-o', `jsonpath={range .items[*]}${NODE_LINE} {end}`],
-      ASK_MS,
+      QUERY_MS,
     );
     const rows = text.split(' ').flatMap((line) => (line === '' ? [] : [printable(line).split(',')]));
     return new Map(
@@ -173,7 +179,10 @@ export class K3s {
     }
   }
 
-  /** Its tokens that exist. Rejects if hosts get one, because then it belongs to their k3s. */
+  /**
+   * Returns the names of the cluster's token secrets that exist. Rejects if one is delivered to hosts, because it then
+   * belongs to a k3s that runs on those hosts.
+   */
   async tokens(): Promise<string[]> {
     const { items } = await this.context.call('listSecrets', FRESH);
     const own = items.filter(({ name }) => ROLES.map(namesOf(this.name).secret).includes(name));
@@ -188,7 +197,9 @@ export class K3s {
     return new N3xError(ERROR_CODES.refused, `k3s ${this.name}: ${why}`);
   }
 
-  /** Asks until `waitsFor` names nothing any more. */
+  /**
+   * Polls until `waitsFor` returns undefined. Until then it returns what is being waited for, for the progress display.
+   */
   async until(waitsFor: () => Promise<string | undefined>): Promise<void> {
     const { context, deadline, name } = this;
     let what: string | undefined = `k3s ${name}`;
@@ -200,7 +211,7 @@ export class K3s {
     await pollWithProgress(context, deadline, waitStatus, check, { pauseMs: PAUSE_MS });
   }
 
-  /** Waits until all VMs of a role are ready and up to date. Rejects if that has failed. */
+  /** Waits until all VMs of a role are ready and up to date. Rejects if their set is stopped or has failed. */
   settled(role: Role): Promise<void> {
     return this.until(async () => {
       const { name, state, waitsFor, revisions, current } = await this.set(role);
@@ -215,7 +226,7 @@ export class K3s {
     });
   }
 
-  /** Ends a verb: waits if the user wants that, and says what was done. */
+  /** Ends a verb: waits for all nodes unless `--no-wait` is set, and prints `done` with the number of ready nodes. */
   async finish(done: string): Promise<void> {
     const { name, context } = this;
     if (this.#flags.wait !== false) for (const role of ROLES) await this.settled(role);
@@ -226,7 +237,10 @@ export class K3s {
   }
 }
 
-/** Names a node that is not up yet. Throws if it needs help. */
+/**
+ * Describes a node that is not up yet, for the progress display. Throws if its VM fits on no host, has failed or is
+ * switched off.
+ */
 export function startingNodeText({ vm }: K3sNode): string {
   const text = `${vm.name} (${stateText(vm)})`;
   if (vm.status.reason === 'NoHostFits')

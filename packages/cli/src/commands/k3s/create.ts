@@ -1,4 +1,4 @@
-/** `k3s create`: two secrets, and one collection with a network and two sets. */
+/** `k3s create`: creates two token secrets, and one collection with a network and two sets. */
 
 import { randomBytes } from 'node:crypto';
 import { type Declaration, declarationSchema } from '@n3x/core/api/collection-routes';
@@ -29,8 +29,8 @@ import {
   withK3s,
 } from './parts.ts';
 
-/** The subnets that k3s uses inside. */
-const INNER = { pods: '10.42.0.0/16', services: '10.43.0.0/16' };
+/** The subnets that k3s uses internally. */
+const INTERNAL_SUBNETS = { pods: '10.42.0.0/16', services: '10.43.0.0/16' };
 
 interface CreateFlags extends K3sFlags {
   readonly servers: string;
@@ -47,7 +47,7 @@ function collide(one: string, other: string | undefined): boolean {
   return a !== undefined && b !== undefined && overlaps(a, b);
 }
 
-/** The subnet that the network has, or else a free one. */
+/** Returns the network's subnet if it already has one, or else a free /24 in 10.44.0.0/16. */
 async function subnetFor(context: Context, network: string): Promise<string> {
   const { items } = await context.call('listNetworks', FRESH);
   const all = Array.from({ length: 256 }, (_, at) => `10.44.${at}.0/24`);
@@ -62,7 +62,10 @@ function forwardsOf({ source }: VmSpec) {
   return source.kind === 'inline' ? source.forwards : [];
 }
 
-/** The port of the cluster's address for the API: its present port, or else the first free one. */
+/**
+ * Chooses the port of Kubernetes' API on the virtual IP: the port of the existing set `before`, or else the first free
+ * one. A new set gets none without an IPv4 virtual IP.
+ */
 async function portFor(context: Context, sets: readonly SetView[], before: SetView | undefined) {
   if (before !== undefined) return forwardsOf(before.template).find((one) => one.guestPort === API_PORT)?.clusterPort;
   const { cluster } = await context.call('getCluster', FRESH);
@@ -89,7 +92,7 @@ async function templateOf(
     start: true,
     net: [network],
     ready: `http:${STATE_PORT}`,
-    // Containers ignore the first signal of a shutdown, and systemd waits 90 s for them.
+    // Containers ignore the first signal of a shutdown, and systemd waits 90 s for them. `stopTimeout` allows for that.
     readyTimeout: '10m',
     healthTimeout: '12s',
     stopTimeout: '2m',
@@ -110,8 +113,11 @@ async function templateOf(
   };
 }
 
-/** Rejects unless the objects are new and fit, or exist as they are. */
-async function check(k3s: K3s, declared: Declaration[], exists: boolean): Promise<void> {
+/**
+ * Plans the collection without applying it. Rejects if an object would be refused, a new VM would get no host, or an
+ * existing cluster would change.
+ */
+async function checkPlan(k3s: K3s, declared: Declaration[], exists: boolean): Promise<void> {
   const { context, name } = k3s;
   // The secrets are made only after this check.
   const objects = declared.map((one) =>
@@ -128,14 +134,17 @@ async function check(k3s: K3s, declared: Declaration[], exists: boolean): Promis
     }
     if (action === 'refuse')
       throw k3s.refusal(printable(`nothing was created, because of ${object.kind} ${object.name}: ${notes[0]}`));
-    const homeless = action === 'create' ? placements.find(({ host }) => host === null) : undefined;
-    if (homeless === undefined) continue;
+    const unplaced = action === 'create' ? placements.find(({ host }) => host === null) : undefined;
+    if (unplaced === undefined) continue;
     const orShare = object.name === namesOf(name).set('server') ? '. Servers share a host only with --share-hosts' : '';
-    throw k3s.refusal(`nothing was created, because ${homeless.name} fits on no host: ${homeless.summary}${orShare}`);
+    throw k3s.refusal(`nothing was created, because ${unplaced.name} fits on no host: ${unplaced.summary}${orShare}`);
   }
 }
 
-/** A token is never replaced: k3s encrypts its data with it. */
+/**
+ * Creates the token secrets that are missing. An existing token is never replaced, because k3s encrypts its data with
+ * it.
+ */
 async function makeTokens(k3s: K3s): Promise<void> {
   const { context, name } = k3s;
   const known = await k3s.tokens();
@@ -153,7 +162,7 @@ export async function create(context: Context, args: readonly string[], flags: C
   const { collection, network, set } = namesOf(k3s.name);
   const counts = { server: parseCount('server', flags.servers), agent: parseCount('agent', flags.agents) };
   const minor = parseMinor('--version', flags.version);
-  for (const [what, subnet] of Object.entries(INNER)) {
+  for (const [what, subnet] of Object.entries(INTERNAL_SUBNETS)) {
     if (!collide(subnet, flags.ipv4)) continue;
     throw new UsageError(
       `--ipv4: ${flags.ipv4} overlaps ${subnet}, which k3s gives to its ${what}: choose another subnet`,
@@ -174,7 +183,7 @@ export async function create(context: Context, args: readonly string[], flags: C
       template,
     });
   }
-  await check(
+  await checkPlan(
     k3s,
     objects,
     ROLES.some((role) => setOf(sets, k3s.name, role) !== undefined),

@@ -1,14 +1,20 @@
-/** Founds the etcd of a cluster. No template allows that, so a server that has lost its disk can only join. */
+/**
+ * Founds a k3s cluster, that is, initialises its etcd. The VM templates never do that themselves, so a server that has
+ * lost its disk can only join the existing cluster.
+ */
 
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import { CommandFailure } from '../../output/error-report.ts';
 import { type K3s, startingNodeText } from './cluster.ts';
 import { dnsName } from './parts.ts';
 
-/** Attempts of the first server to reach all others, whose names and ports may come a little after their logins. */
+/**
+ * Maximum attempts of the first server to reach all others. Their DNS names and ports may become available slightly
+ * after ssh does.
+ */
 const ATTEMPTS = 15;
 
-/** Founds the cluster if all servers answer and none has ever had data. Gives whether it has done so. */
+/** Founds the cluster if all servers answer and none has ever had data. Returns whether it did. */
 export async function foundIfNew(k3s: K3s): Promise<boolean> {
   // Without an n3xd, this fails now instead of waiting for one.
   await k3s.set('server');

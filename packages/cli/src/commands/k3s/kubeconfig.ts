@@ -1,4 +1,4 @@
-/** `k3s kubeconfig`. */
+/** `k3s kubeconfig`: prints an admin kubeconfig with the certificates from a ready server. */
 
 import { z } from 'zod';
 import type { Context } from '../../invocation/context.ts';
@@ -15,6 +15,7 @@ const guestSchema = z.object({
   ]),
 });
 
+/** Returns the API's address and port: on the virtual IP if the API is published there, or else on this server's VM. */
 async function addressOf(k3s: K3s, { vm }: K3sNode): Promise<string> {
   const {
     template: { source },
@@ -49,7 +50,7 @@ export async function kubeconfig(
     apiVersion: 'v1',
     kind: 'Config',
     'current-context': name,
-    // Each server's certificate has this name, so any address may lead there.
+    // Every server's certificate is valid for this name, so TLS works through any address.
     clusters: [{ name, cluster: { server, 'tls-server-name': 'kubernetes', ...found.clusters[0].cluster } }],
     users: [{ name, ...found.users[0] }],
     contexts: [{ name, context: { cluster: name, user: name } }],

@@ -1,4 +1,7 @@
-/** `k3s repair`. k3s refuses a node that comes back empty under a known name, so the old record must go first. */
+/**
+ * `k3s repair`: rejoins nodes that have lost their data. k3s refuses an empty node with a known name, so the node's old
+ * record in Kubernetes is deleted first.
+ */
 
 import type { Context } from '../../invocation/context.ts';
 import { nameInProject } from '../../sdk/requests/project-name.ts';
@@ -6,7 +9,10 @@ import { K3s, type K3sFlags, type K3sNode, startingNodeText } from './cluster.ts
 import { foundIfNew } from './found.ts';
 import { namesOf, ROLES } from './parts.ts';
 
-/** Forgets nodes that `vm scale` has deleted. etcd would go on counting their votes. */
+/**
+ * Removes the records of nodes that `vm scale` has deleted, and returns their names. Otherwise etcd would keep counting
+ * their votes.
+ */
 async function forgetDeleted(k3s: K3s, server: K3sNode, known: readonly string[]): Promise<string[]> {
   const gone: string[] = [];
   for (const role of ROLES) {
@@ -24,7 +30,8 @@ export async function repair(context: Context, args: readonly string[], flags: K
   const k3s = new K3s(context, args, flags);
   if (await foundIfNew(k3s)) return await k3s.finish('founded');
   const server = await k3s.server();
-  // The records come before the states. Otherwise a node that has just joined would look like its own remains.
+  // Read the records before the states. Otherwise the record of a node that has just joined could be mistaken for a
+  // stale one.
   const known = [...(await k3s.records(server)).keys()];
   const repaired = await forgetDeleted(k3s, server, known);
   const seen = new Set<string>();
@@ -38,7 +45,7 @@ export async function repair(context: Context, args: readonly string[], flags: K
         continue;
       }
       if (state === 'member') {
-        // It may have lost only its password. k3s then stores its new password.
+        // The node may have lost only its password. Without the old secret, k3s stores the node's new password.
         await k3s.run(server, [
           'kubectl',
           '-n',

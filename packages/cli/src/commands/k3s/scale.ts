@@ -1,4 +1,7 @@
-/** `k3s scale`. The pods leave first. Then the nodes go one by one: first the record with its vote, and then the VM. */
+/**
+ * `k3s scale`: changes the number of servers or agents. To shrink, it drains the surplus nodes and then removes them
+ * one by one: first the node's record and etcd vote, and then its VM.
+ */
 
 import type { SetView } from '@n3x/core/api/set-routes';
 import { firstFew } from '@n3x/core/base/first-few';
@@ -8,7 +11,7 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { K3s, type K3sFlags, type K3sNode } from './cluster.ts';
 import { parseCount, ROLES, type Role } from './parts.ts';
 
-/** Longest time in ms for the pods of one node to leave. */
+/** Maximum time, in ms, to drain one node. */
 const DRAIN_MS = 300_000;
 
 interface ScaleFlags extends K3sFlags {
@@ -22,18 +25,21 @@ function ordinalOf({ vm }: K3sNode): number {
 }
 
 /** Rejects unless the new VMs would all get a host. Otherwise etcd could be left with an even number of members. */
-async function needRoom(k3s: K3s, { name, template, replicas }: SetView, count: number): Promise<void> {
+async function checkCapacity(k3s: K3s, { name, template, replicas }: SetView, count: number): Promise<void> {
   const source = template.source.kind === 'inline' ? { ...template.source, forwards: [] } : template.source;
   const body = { name: `${name}-new`, template: { ...template, source }, replicas: count - replicas };
-  const homeless = (await k3s.context.call('planSet', { body })).members.find(({ choice }) => choice === null);
-  if (homeless === undefined) return;
+  const unplaced = (await k3s.context.call('planSet', { body })).members.find(({ choice }) => choice === null);
+  if (unplaced === undefined) return;
   const { items: hosts } = await k3s.context.call('listHosts');
   const isApart = template.placement.limits?.some(({ per, max }) => per === 'host' && max === 1);
-  const why = isApart && hosts.length < count ? 'each needs its own host, so add hosts first' : homeless.summary;
+  const why = isApart && hosts.length < count ? 'each needs its own host, so add hosts first' : unplaced.summary;
   throw k3s.refusal(`nothing was changed, because ${name} has no capacity for ${count} VMs: ${why}`);
 }
 
-/** Drains the nodes together, so that no pod moves twice. After a failure, all stay in service. */
+/**
+ * Cordons all the nodes before draining any, so that no pod moves twice. After a failure, it uncordons those that it
+ * has cordoned.
+ */
 async function drain(k3s: K3s, nodes: readonly K3sNode[]): Promise<void> {
   const server = await k3s.server();
   const records = await k3s.records(server);
@@ -80,34 +86,34 @@ export async function scale(context: Context, args: readonly string[], flags: Sc
   for (const [role, count] of wanted) {
     const set = await k3s.set(role);
     if (count <= set.replicas) continue;
-    await needRoom(k3s, set, count);
+    await checkCapacity(k3s, set, count);
     growing.set(role, count);
   }
   const nodes = await k3s.nodes();
-  const going = nodes.filter((node) => ordinalOf(node) >= (wanted.get(node.role) ?? Infinity)).reverse();
+  const surplus = nodes.filter((node) => ordinalOf(node) >= (wanted.get(node.role) ?? Infinity)).reverse();
   const names = firstFew(
-    going.map(({ name }) => name),
+    surplus.map(({ name }) => name),
     8,
   );
-  const guarded = going.find(({ vm }) => vm.protected);
+  const guarded = surplus.find(({ vm }) => vm.protected);
   if (guarded) throw k3s.refusal(`${guarded.name} is protected: first run \`n3xctl vm unprotect ${guarded.vm.name}\``);
-  if (going.length > 0)
+  if (surplus.length > 0)
     await agree(context, `this deletes ${names} with the data of their pods`, k3s.name, flags.yes === true);
-  // Each step must leave etcd a majority that works.
-  if (going.some(({ role }) => role === 'server'))
+  // Each removal must leave etcd a working majority.
+  if (surplus.some(({ role }) => role === 'server'))
     await k3s.needReady(nodes.filter(({ role }) => role === 'server').slice(0, -1));
   for (const [role, count] of growing) {
     await resize(k3s, role, count);
-    // The pods of the others need a place.
-    if (going.length > 0) await k3s.settled(role);
+    // The pods of the nodes to be removed need the new nodes.
+    if (surplus.length > 0) await k3s.settled(role);
   }
-  if (going.length > 0) await drain(k3s, going);
-  for (const node of going) {
+  if (surplus.length > 0) await drain(k3s, surplus);
+  for (const node of surplus) {
     await k3s.run(await k3s.server(), ['forget', node.name]);
     await resize(k3s, node.role, ordinalOf(node));
     // etcd may have lost its leader with that server.
     await k3s.until(async () => ((await k3s.readyServer())?.name === undefined ? 'a ready server' : undefined));
   }
   for (const [role, count] of wanted) await resize(k3s, role, count);
-  await k3s.finish(growing.size + going.length === 0 ? 'unchanged' : 'scaled');
+  await k3s.finish(growing.size + surplus.length === 0 ? 'unchanged' : 'scaled');
 }

@@ -7,7 +7,7 @@ import { showList } from '../../verbs/listing.ts';
 import { K3s, type K3sFlags, type NodeState } from './cluster.ts';
 import { minorOf, roleLabel, setOf } from './parts.ts';
 
-const WORDS: Readonly<Record<NodeState, string>> = {
+const STATE_TEXTS: Readonly<Record<NodeState, string>> = {
   ready: 'ready',
   member: 'not ready',
   empty: 'has no data',
@@ -28,7 +28,7 @@ const COLUMNS: readonly Column<Row>[] = [
   { head: 'NODE', cell: ({ name }) => name },
   { head: 'HOST', cell: ({ host }) => host ?? '-' },
   { head: 'VM', cell: ({ phase }) => phase },
-  { head: 'K3S', cell: ({ state, isCordoned }) => `${WORDS[state]}${isCordoned ? ', cordoned' : ''}` },
+  { head: 'K3S', cell: ({ state, isCordoned }) => `${STATE_TEXTS[state]}${isCordoned ? ', cordoned' : ''}` },
   { head: 'VERSION', cell: ({ version }) => version ?? '-' },
 ];
 
@@ -77,9 +77,9 @@ export async function status(context: Context, args: readonly string[], flags: K
     { name: k3s.name, nodes },
     { names: nodes.map(({ name }) => name), text: () => renderTable(COLUMNS, nodes, false) },
   );
-  const odd = nodes.find(({ state }) => state !== 'ready');
-  if (odd === undefined) return;
-  if (odd.phase === 'failed') return context.tell(`\`n3xctl vm show ${odd.name}\` says why it has failed`);
-  const log = odd.state === 'silent' ? '' : `, and read \`n3xctl vm exec ${odd.name} -- journalctl -u k3s\``;
+  const notReady = nodes.find(({ state }) => state !== 'ready');
+  if (notReady === undefined) return;
+  if (notReady.phase === 'failed') return context.tell(`\`n3xctl vm show ${notReady.name}\` says why it has failed`);
+  const log = notReady.state === 'silent' ? '' : `, and read \`n3xctl vm exec ${notReady.name} -- journalctl -u k3s\``;
   context.tell(`if that lasts, run \`n3xctl k3s repair ${k3s.name}\`${log}`);
 }

@@ -1,4 +1,4 @@
-/** The verbs of clusters of k3s in VMs. */
+/** Declares the `k3s` verbs, which manage k3s clusters in VMs. */
 import type { Command } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { acceptFlag } from '../../verbs/spellings.ts';

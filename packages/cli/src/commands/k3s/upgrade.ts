@@ -1,11 +1,11 @@
-/** `k3s upgrade`. Kubernetes allows one minor version at a time, servers before agents, and no way back. */
+/** `k3s upgrade`. Kubernetes allows only one minor version at a time, servers before agents, and no downgrade. */
 
 import type { Context } from '../../invocation/context.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { K3s, type K3sFlags } from './cluster.ts';
 import { minorOf, parseMinor, ROLES, withK3s } from './parts.ts';
 
-/** Throws `UsageError` unless nodes with the minor versions `now` may all go to `to`. */
+/** Throws `UsageError` unless nodes with the minor versions `now` may all be upgraded to `to`. */
 export function checkStep(now: readonly number[], to: number): void {
   const oldest = Math.min(...now);
   const newest = Math.max(...now);
@@ -25,13 +25,13 @@ export async function upgrade(
   const k3s = new K3s(context, args, flags);
   const to = parseMinor('--to', flags.to);
   const nodes = await k3s.nodes();
-  // A set's template may have a version that could not be built, so the VMs count.
+  // Read the versions from the VMs, because a set's template may have a version that could not be built.
   const now = nodes.map(({ vm }) => minorOf(vm.spec));
   checkStep(now, to);
   if (!now.includes(to)) {
     await k3s.needReady(nodes);
     const server = await k3s.server();
-    // A VM still runs its old version while the next one is built.
+    // Also check the versions that the nodes report: a VM still runs its old version while the new one is built.
     checkStep(
       [...(await k3s.records(server)).values()].flatMap(({ version }) => Number(version.split('.')[1]) || []),
       to,

@@ -1,4 +1,4 @@
-/** The verbs of keys. */
+/** Declares the `key` verbs, which manage API keys. */
 import { type Command, Option } from 'commander';
 import { USER_ROLES } from '../../sdk/requests/choices.ts';
 import type { Terminal } from '../../terminal/terminal.ts';

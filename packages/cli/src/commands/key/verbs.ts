@@ -1,4 +1,4 @@
-/** The verbs of keys. */
+/** Implements the `key` verbs, which manage API keys. */
 import { N3xError } from '@n3x/core/base/errors';
 import { grantText } from '@n3x/core/model/user/role';
 import { parseInvitation } from '../../contexts/invitation.ts';
@@ -39,7 +39,10 @@ export async function list(context: Context): Promise<void> {
   await showList(context, answer, { name: ({ id }) => id, table: keyTable });
 }
 
-/** People paste a leaked key, invitation or link whole. Its secret must not get into a URL. */
+/**
+ * Extracts the key id from a whole key, invitation or login link, and returns other text unchanged. People paste a
+ * leaked key whole, and its secret must not end up in a URL.
+ */
 function idOrName(text: string): string {
   if (/^n3xl\d+\./.test(text)) return keySecret(parseInvitation(text).secret).id;
   return /(?:^|#login=)n3xk_([0-9a-f]{16})/.exec(text)?.[1] ?? text;
@@ -52,7 +55,7 @@ export async function revoke(context: Context, [text = '']: readonly string[]): 
   const project = /^[0-9a-f]{16}$|\./.test(name) ? undefined : namedProject(context, {});
   const send = (reference: string) => context.call('revokeKey', { params: { name: reference } });
   const answer = await send(project === undefined ? name : `${project}.${name}`).catch((error: unknown) => {
-    // An older n3xd has one key of each name, and refuses the project.
+    // An older n3xd has cluster-wide key names, and refuses a name with a project.
     if (project === undefined || !(error instanceof N3xError) || error.code !== 'N3X_INVALID') throw error;
     return send(name);
   });

@@ -1,4 +1,4 @@
-/** A command that runs while a lock is held: started, signalled, and ended in time. */
+/** Starts and signals the command that `lock run` runs while it holds a lock. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import { CommandFailure } from '../../output/error-report.ts';
@@ -20,8 +20,8 @@ export class StartFailure extends CommandFailure {
 }
 
 /**
- * A running command. It leads a process group of its own, so that a signal reaches all that it has started
- * and that has not left the group on purpose.
+ * A running command. It leads its own process group, so that a signal also reaches its descendants, unless they have
+ * left the group.
  */
 export class LockChild {
   readonly #child: ChildProcess;
@@ -51,7 +51,7 @@ export class LockChild {
     return started;
   }
 
-  /** Sends a signal to the whole group; whether there is anybody in it who may be signalled. */
+  /** Sends a signal to the whole process group. Returns false if the group has no process that may be signalled. */
   signal(signal: NodeJS.Signals): boolean {
     const { pid } = this.#child;
     if (pid === undefined) return false;

@@ -1,4 +1,7 @@
-/** Claims on locks: made, waited for, given back. */
+/**
+ * Acquires and releases claims on locks. A claim is one holder's request for a slot of a lock. It either holds the slot
+ * or waits in the queue.
+ */
 import { hostname, userInfo } from 'node:os';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -12,11 +15,11 @@ import { parseWholeNumber } from '../../sdk/requests/number.ts';
 
 /** Maximum number of slots of a lock; the API says so too. */
 const SLOTS_MAX = 128;
-/** Least time, in ms, between two requests of one who waits. */
+/** Minimum time, in ms, between two requests of a waiting client. */
 const ASK_AGAIN_MS = 200;
-/** Time, in ms, that the last request of one who waits may take. */
+/** Minimum timeout, in ms, of a waiting client's request, so that the last one can still finish. */
 const LAST_ASK_MS = 1_000;
-/** How long, in ms, to try to give a place in the queue back before leaving. */
+/** Timeout, in ms, of the request that leaves the queue. */
 const WITHDRAW_MS = 2_000;
 
 export interface ClaimFlags {
@@ -42,18 +45,18 @@ export interface ClaimRequest {
 export interface HeldClaim {
   readonly answer: RouteResult<'acquireLock'>;
   readonly token: number;
-  /** When the request that was answered was first sent, on the clock that was given. */
+  /** When the successful request was first sent, according to the caller's clock. */
   readonly sentAtMs: number;
 }
 
-/** Text that may be part of a holder. */
-function fit(text: string): string {
+/** Replaces the characters that a holder's name must not contain. */
+function sanitise(text: string): string {
   return text.replaceAll(/[^A-Za-z0-9._-]+/g, '-').replaceAll(/^[^A-Za-z0-9]+|[^A-Za-z0-9]+$/g, '') || 'unknown';
 }
 
-/** Who asks, when no `--holder` says: the user and the host. The same for all that this user does here. */
+/** Returns `user@host`, the default for `--holder`. All commands of this user on this machine share it. */
 export function defaultHolder(): string {
-  return `${fit(userInfo().username).slice(0, 40)}@${fit(hostname()).slice(0, 63)}`;
+  return `${sanitise(userInfo().username).slice(0, 40)}@${sanitise(hostname()).slice(0, 63)}`;
 }
 
 /** Reads the flags of a claim. Throws `UsageError`. */
@@ -73,9 +76,9 @@ export function readClaim(name: string, holder: string, flags: ClaimFlags): Clai
 }
 
 /**
- * Claims a slot and waits for it as long as the request says. `clock` gives ms that go on while the host is
- * suspended. Rejects with `N3X_LOCKED` when others hold it and the wait is over; a place in the queue is given
- * back then, and when `signal` aborts.
+ * Claims a slot, and waits up to `request.waitMs` for it. `clock` returns ms, and should keep counting while the host
+ * is suspended. Rejects with `N3X_LOCKED` if others still hold the lock after the wait. It leaves the queue in that
+ * case, and when `signal` aborts.
  */
 export async function claim(
   context: Context,
@@ -125,7 +128,7 @@ export async function claim(
 /** The result of `work`, or undefined when `signal` aborts first. */
 async function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
   if (signal.aborted) {
-    // Nobody waits for it any more; how it ends is of no interest.
+    // The result is no longer needed, so ignore a rejection.
     work.catch(() => undefined);
     return undefined;
   }
@@ -142,7 +145,7 @@ async function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<
   }
 }
 
-/** Gives a place in the queue back. If that fails, the place expires. */
+/** Leaves the queue. If the request fails, the queue entry expires by itself. */
 async function withdraw(context: Context, name: string, holder: string, ticket: number): Promise<void> {
   try {
     const options = { deadline: new Deadline(WITHDRAW_MS), params: { name }, body: { holder, token: ticket } };
@@ -152,7 +155,7 @@ async function withdraw(context: Context, name: string, holder: string, ticket: 
   }
 }
 
-/** Gives a claim back. Rejects as the API does. */
+/** Releases a claim. Rejects with the API's error. */
 export async function release(context: Context, name: string, holder: string, token: number): Promise<void> {
   const deadline = context.deadline(REQUEST_TIMEOUT_MS);
   await context.call('releaseLock', { deadline, params: { name }, body: { holder, token } });

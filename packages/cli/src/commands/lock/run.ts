@@ -1,4 +1,4 @@
-/** `lock run`: a command that runs only while a lock is held. */
+/** `lock run`: runs a command while it holds and renews a lock, and stops the command if the lock is lost. */
 
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -13,26 +13,29 @@ import { signalExitCode } from '../../verbs/until-stopped.ts';
 import { LockChild, StartFailure } from './child.ts';
 import { type ClaimFlags, type ClaimRequest, claim, defaultHolder, type HeldClaim, readClaim } from './claim.ts';
 
-/** How long, in ms, to try to give a lock back that could not be renewed. */
+/** Timeout, in ms, for releasing a lock that could not be renewed. */
 const LAST_RELEASE_MS = 1_000;
 /** Bounds, in ms, of the pause between two checks of the clock. */
 const TICK_MS = [20, 1_000] as const;
 
 /**
- * Ms of a clock that goes on while the host is suspended, which the process's own monotonic clock does not: a
- * command must not outlive its lock because the lid was closed.
+ * Returns the time since boot in ms. Unlike the process's monotonic clock, it keeps counting while the host is
+ * suspended. A command must not outlive its lock because a laptop's lid was closed.
  */
 function bootTimeMs(): number {
   // Linux tells it as seconds with two decimals (proc(5)).
   return Number(readFileSync('/proc/uptime', 'utf8').split(' ', 1)[0]) * 1000;
 }
 
-/** The clock to count sessions by. */
+/**
+ * Returns the clock that measures the claim's lifetime: the time since boot if available, or else the process's
+ * monotonic clock.
+ */
 function sessionClock(): () => number {
   try {
     if (Number.isFinite(bootTimeMs())) return bootTimeMs;
   } catch (error) {
-    // Not on Linux, or no /proc: the process's own clock has to do.
+    // Not on Linux, or no /proc: fall back to the process's clock.
     if (!(error instanceof Error && 'code' in error)) throw error;
   }
   return () => performance.now();
@@ -49,7 +52,7 @@ export async function run(context: Context, [name = '', ...argv]: readonly strin
   const leaving = new AbortController();
   const { interrupted } = context.terminal;
   const signals = new Signals(leaving);
-  const giveBack = context.terminal.takeSignals?.((signal) => signals.take(signal)) ?? (() => undefined);
+  const restoreSignals = context.terminal.takeSignals?.((signal) => signals.take(signal)) ?? (() => undefined);
   try {
     const held = await claim(context, request, clock, AbortSignal.any([leaving.signal, interrupted])).catch((error) => {
       if (signals.first !== undefined) throw new ExitWith(signalExitCode(signals.first));
@@ -57,15 +60,18 @@ export async function run(context: Context, [name = '', ...argv]: readonly strin
     });
     throw new ExitWith(await new LockRun(context, request, clock, held, signals).run(argv));
   } finally {
-    giveBack();
+    restoreSignals();
   }
 }
 
-/** Where signals to n3xctl go: before the command runs they end the wait, then they are the command's. */
+/**
+ * Routes the signals that n3xctl receives. Before the command starts, they abort the wait for the lock. Afterwards,
+ * they are forwarded to the command.
+ */
 class Signals {
   readonly #leaving: AbortController;
   #child: LockChild | undefined;
-  /** The first that came before there was a command. */
+  /** The first signal that arrived before the command started. */
   first: NodeJS.Signals | undefined;
 
   constructor(leaving: AbortController) {
@@ -86,7 +92,7 @@ class Signals {
   }
 }
 
-/** One command under its lock. */
+/** Runs one command, and renews its lock meanwhile. */
 class LockRun {
   readonly #context: Context;
   readonly #request: ClaimRequest;
@@ -97,7 +103,7 @@ class LockRun {
   #endMs: number;
   #renewAtMs: number;
   #renewing = false;
-  /** Why the command may not go on. */
+  /** Why the lock counts as lost, so that the command must stop. Undefined while the lock is held. */
   #lost: string | undefined;
   /** Whether the command got SIGTERM. */
   #sentTerm = false;
@@ -114,7 +120,7 @@ class LockRun {
     this.#renewAtMs = held.sentAtMs + request.ttlMs / 3;
   }
 
-  /** Runs the command to its end. Gives its exit code, or the one for a lost lock. */
+  /** Runs the command until it exits. Returns its exit code, or the exit code for a lost lock. */
   async run(argv: readonly string[]): Promise<number> {
     const { env, cwd } = this.#context.terminal;
     const { name, holder, ttlMs } = this.#request;
@@ -140,7 +146,7 @@ class LockRun {
     if (!this.#gone) await this.#release(this.#sentTerm ? LAST_RELEASE_MS : REQUEST_TIMEOUT_MS);
     if (this.#lost === undefined) return code;
     this.#context.note(`n3xctl: ${this.#lost}`);
-    // The command may have run without the lock at the end, so this is no success.
+    // The command may have finished without the lock, so never report success.
     return this.#sentTerm || code === 0 ? EXIT_CODES.lockLost : code;
   }
 
@@ -148,7 +154,7 @@ class LockRun {
   #tick(child: LockChild): void {
     const { ttlMs } = this.#request;
     const left = this.#endMs - this.#clock();
-    // A sixth of the session for an orderly end, and a fiftieth for the kernel to carry out a hard one.
+    // SIGTERM is sent when a sixth of the TTL is left, and SIGKILL when a fiftieth is left.
     if (this.#lost === undefined && left <= ttlMs / 6) {
       const silent = `cannot renew lock ${this.#request.name} in time`;
       this.#lost = `${silent}: stopped the command before someone else can get the lock`;
@@ -176,7 +182,7 @@ class LockRun {
       this.#endMs = sentAtMs + claim.holdMs;
       this.#renewAtMs = sentAtMs + ttlMs / 3;
     } catch (error) {
-      if (error instanceof N3xError && error.code === ERROR_CODES.lockLost) this.#isGone(error);
+      if (error instanceof N3xError && error.code === ERROR_CODES.lockLost) this.#markGone(error);
       else if (isDenial(error)) this.#lost ??= `cannot renew lock ${name}: ${error.message}`;
       else if (!(error instanceof N3xError) && !(error instanceof ConnectionError)) throw error;
     } finally {
@@ -184,8 +190,11 @@ class LockRun {
     }
   }
 
-  /** The cluster says that the claim has ended: somebody else may have the lock already. */
-  #isGone(error: N3xError): void {
+  /**
+   * Records the cluster's answer that the claim has ended, and shortens the command's remaining time. Somebody else may
+   * already have the lock.
+   */
+  #markGone(error: N3xError): void {
     this.#gone = true;
     this.#lost ??= error.message;
     this.#endMs = Math.min(this.#endMs, this.#clock() + this.#request.ttlMs / 6);
@@ -197,7 +206,7 @@ class LockRun {
       const options = { deadline: new Deadline(withinMs), params: { name }, body: { holder, token: this.#token } };
       await this.#context.call('releaseLock', options);
     } catch (error) {
-      if (error instanceof N3xError && error.code === ERROR_CODES.lockLost) this.#isGone(error);
+      if (error instanceof N3xError && error.code === ERROR_CODES.lockLost) this.#markGone(error);
       else if (error instanceof N3xError || error instanceof ConnectionError) {
         const when = `it expires ${ttlMs / 1000} s after its last renewal`;
         this.#context.note(`n3xctl: cannot release lock ${name}: ${describeError(error)}; ${when}`);

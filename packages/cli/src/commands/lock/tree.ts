@@ -1,4 +1,4 @@
-/** The verbs of locks. */
+/** Declares the `lock` verbs. */
 import type { Command } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { type AddVerb, verbsOf } from '../../verbs/verb.ts';
@@ -39,7 +39,7 @@ N3X_LOCK_HOLDER.`,
   addClaims(add);
 }
 
-/** Flags of a new claim. */
+/** Adds the flags of a new claim. `holder` describes the default holder in the help. */
 function claimFlags(command: Command, holder: string): Command {
   return command
     .option('--wait <duration>', 'how long to wait for the lock')
@@ -62,12 +62,12 @@ Whoever holds the lock already gets the same token again. So give each script it
     }).argument(...LOCK),
     'user@host',
   );
-  const claimed = (command: Command): Command =>
+  const tokenFlags = (command: Command): Command =>
     command
       .argument(...LOCK)
       .requiredOption('--token <n>', 'token of the claim')
       .option('--holder <holder>', 'who holds the lock (default: user@host)');
-  claimed(
+  tokenFlags(
     add({
       name: 'renew',
       description: 'renew a claim',
@@ -75,7 +75,7 @@ Whoever holds the lock already gets the same token again. So give each script it
       load: async () => (await import('./verbs.ts')).renew,
     }),
   );
-  claimed(
+  tokenFlags(
     add({
       name: 'release',
       description: 'release a lock',

@@ -1,4 +1,4 @@
-/** The verbs of locks but `run`. */
+/** Implements all `lock` verbs except `run`. */
 import type { RouteResult } from '@n3x/core/api/routes';
 import type { Context } from '../../invocation/context.ts';
 import { lockDetails, lockTable } from '../../output/lock-text.ts';
@@ -19,7 +19,7 @@ export const { list, show } = readingVerbs({
 
 function showClaim(context: Context, name: string, answer: RouteResult<'acquireLock'>, done: string): Promise<void> {
   const { token, ticket, position, holdMs } = answer.claim;
-  // Never more than it is, and of a short time not nothing.
+  // Round down, so that the time is never overstated. Short times keep one decimal, so that they do not show as 0.
   const span = holdMs < 10_000 ? `${Math.floor(holdMs / 100) / 10}s` : formatSpan(holdMs);
   const until = `renew it within ${span} of the request`;
   const text = token === null ? `waiting, ${position} in the queue` : `${done}, token ${token}; ${until}`;
@@ -29,7 +29,7 @@ function showClaim(context: Context, name: string, answer: RouteResult<'acquireL
   });
 }
 
-/** `lock acquire NAME`. Quietly it prints the token and nothing else. */
+/** `lock acquire NAME`. With `--quiet`, it prints only the token. */
 export async function acquire(context: Context, [name = '']: readonly string[], flags: ClaimFlags): Promise<void> {
   context.refuseStale();
   const request = readClaim(name, flags.holder ?? defaultHolder(), flags);

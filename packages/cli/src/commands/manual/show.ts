@@ -6,7 +6,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import { nearest } from '@n3x/core/base/near-miss';
 import { MANUAL, manualFile } from '@n3x/serve/built-files';
 import type { Context } from '../../invocation/context.ts';
-import { PAGES_FILE, type Page, type Section, searchOf, titleOf, withAnchor } from '../../sdk/manual/search.ts';
+import { createSearch, PAGES_FILE, type Page, type Section, titleOf, withAnchor } from '../../sdk/manual/search.ts';
 import { browserCommand, launch } from '../../ui/browser.ts';
 
 /** Flags of `manual`. */
@@ -24,8 +24,8 @@ async function loadPages(): Promise<readonly Page[]> {
 const urlOf = (page: Page, anchor: string) => withAnchor(pathToFileURL(join(MANUAL, page.file)).href, anchor);
 
 /**
- * The first page whose path, or a former one, ends like `name`. Throws `N3X_NOT_FOUND` if there is none, and `name` is
- * clearly a path.
+ * Finds the first page whose current or former path ends with `name`. If there is none, throws `N3X_NOT_FOUND` when
+ * `isPath` says that `name` is clearly a path, and otherwise returns undefined.
  */
 function pageNamed(pages: readonly Page[], name: string, isPath: boolean): Page | undefined {
   const end = `/${name.toLowerCase().replace(/\.md$/, '')}`;
@@ -51,8 +51,8 @@ function sectionText({ depth, heading, text, links }: Section): string {
   return [`${'#'.repeat(depth)} ${heading}`, text, more].filter((part) => part !== '').join('\n\n');
 }
 
-/** Shows text in the pager if it does not fit on the terminal. Says whether it has. */
-function isPaged({ terminal: { stdout, env } }: Context, text: string): boolean {
+/** Shows the text in the pager if it does not fit on the terminal. Returns whether it did. */
+function tryPager({ terminal: { stdout, env } }: Context, text: string): boolean {
   if (stdout.rows === undefined || text.split('\n').length < stdout.rows || env.PAGER === '') return false;
   const pager = spawnSync('/bin/sh', ['-c', `exec ${env.PAGER ?? 'less'} 2>/dev/null`], {
     input: text,
@@ -63,7 +63,7 @@ function isPaged({ terminal: { stdout, env } }: Context, text: string): boolean 
 }
 
 async function search(context: Context, pages: readonly Page[], query: string): Promise<void> {
-  const items = searchOf(pages)(query).map((hit) => ({
+  const items = createSearch(pages)(query).map((hit) => ({
     title: titleOf(hit),
     path: withAnchor(hit.page.path, hit.section.anchor),
     url: urlOf(hit.page, hit.section.anchor),
@@ -97,15 +97,15 @@ async function show(context: Context, page: Page, anchor: string, mayOpen: boole
     launch(browser, url, env, () => context.write(text));
     return context.write(`Opening ${url} in your browser. With --no-open, the page is printed here.\n`);
   }
-  if (isForPeople && isPaged(context, text)) return;
+  if (isForPeople && tryPager(context, text)) return;
   await context.show({ title: page.title, path, url, text }, { names: [path], text: () => text });
 }
 
-/** Throws `N3X_NOT_FOUND` for a path that is no page, and for a search without a result. */
+/** `manual [WORDS]`. Throws `N3X_NOT_FOUND` for the path of an unknown page, and for a search without results. */
 export async function manual(context: Context, words: readonly string[], flags: ManualFlags): Promise<void> {
   const pages = await loadPages();
   const query = words.join(' ').trim();
-  // A path from a message may come with its punctuation.
+  // A path that was copied from a message may include the punctuation around it.
   const [name = '', anchor = ''] = (query.replace(/^\(|[).,:;]+$/g, '') || 'docs/README.md').split('#');
   const mayBePage = flags.search !== true && !/\s/.test(query);
   const page = mayBePage ? pageNamed(pages, name, /^docs\/|\.md$/.test(name)) : undefined;

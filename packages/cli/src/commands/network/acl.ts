@@ -1,4 +1,4 @@
-/** `network acl`: the rules of a network, one at a time. */
+/** Implements the `network acl` verbs, which list a network's rules and change them one at a time. */
 
 import { enforcedRules, type NetworkChanges } from '@n3x/core/model/network/network';
 import { ruleText } from '@n3x/core/model/network/network-rule';

@@ -1,10 +1,13 @@
-/** What the verbs that change a network share. */
+/** Helpers for the verbs that change a network. */
 import type { NetworkView } from '@n3x/core/api/network-schemas';
 import type { NetworkChanges } from '@n3x/core/model/network/network';
 import type { Context } from '../../invocation/context.ts';
 import { type WaitFlag, waitForHosts } from '../../wait/hosts-wait.ts';
 
-/** Waits until all hosts have followed. They have no work with a network that n3x does not connect. */
+/**
+ * Waits until all hosts have applied the network's change. Returns at once if n3x does not connect the network, because
+ * the hosts then have nothing to do.
+ */
 export async function waitForNetwork(
   context: Context,
   { name, spec }: Pick<NetworkView, 'name' | 'spec'>,

@@ -5,11 +5,13 @@ import type { Context } from '../../invocation/context.ts';
 import { ExitWith } from '../../output/exit-codes.ts';
 import { checkTable } from '../../output/network-check-text.ts';
 
-/** A host looks for the largest packet by trying, which takes up to half a minute. */
+/**
+ * Time limit, in ms, of one host's check. A host probes for the largest packet size, which takes up to half a minute.
+ */
 const CHECK_MS = 60_000;
 /** Hosts that are checked at the same time. */
 const PARALLEL = 8;
-const TROUBLE = 1;
+const PROBLEM_EXIT_CODE = 1;
 
 /** Runs the verb. */
 export async function check(context: Context, [network = '']: readonly string[]): Promise<void> {
@@ -36,5 +38,5 @@ export async function check(context: Context, [network = '']: readonly string[])
     problems.length > 0 || items.some((one) => one.problem !== '');
   const names = rows.filter(hasProblem).map(({ host }) => host);
   await context.show({ hosts: rows }, { names, text: () => checkTable(rows, context.paint) });
-  if (names.length > 0) throw new ExitWith(TROUBLE);
+  if (names.length > 0) throw new ExitWith(PROBLEM_EXIT_CODE);
 }

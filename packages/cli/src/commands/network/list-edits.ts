@@ -7,26 +7,34 @@ import { printable } from '../../sdk/texts/printable.ts';
 
 export type ListEditFlags = Partial<Record<`${'add' | 'remove'}${'Dns' | 'Exclude'}`, readonly string[]>>;
 
-/** An address or a range in the spelling in which it is stored. */
-function stored(text: string): string {
+/** Normalises an address or a range to the form in which the cluster stores it. */
+function normalised(text: string): string {
   const range = parseRange(text);
   return range === undefined ? text : formatRange(range);
 }
 
-/** The value of the flag that replaces the list. Throws `UsageError` for an item that the list lacks. */
+/**
+ * Applies additions and removals to the list `has`. Returns the result as a value for `--dns` or `--exclude`, where
+ * `none` means empty. Throws `UsageError` if an item to remove is not in the list.
+ */
 function edited(flag: string, has: readonly string[], added: readonly string[] = [], removed: readonly string[] = []) {
-  const unknown = removed.find((one) => !has.includes(stored(one)));
+  const unknown = removed.find((one) => !has.includes(normalised(one)));
   if (unknown !== undefined)
     throw new UsageError(
       printable(`--remove-${flag}: the network has no "${unknown}": it has ${has.join(', ') || 'none'}`),
     );
   if (added.includes('none'))
     throw new UsageError(`--add-${flag}: "none" adds nothing: --${flag} none empties the list`);
-  const items = [...new Set([...has.filter((one) => !removed.map(stored).includes(one)), ...added.map(stored)])];
+  const items = [
+    ...new Set([...has.filter((one) => !removed.map(normalised).includes(one)), ...added.map(normalised)]),
+  ];
   return items.length === 0 ? ['none'] : items;
 }
 
-/** `--dns` and `--exclude` with the whole lists that these flags ask for. */
+/**
+ * Translates the `--add-*` and `--remove-*` flags to `--dns` and `--exclude` with complete lists, based on the
+ * network's current lists.
+ */
 export async function wholeLists(
   context: Context,
   name: string,

@@ -1,4 +1,7 @@
-/** The verbs of link profiles. */
+/**
+ * Implements the `network profile` verbs. A link profile is a named set of values for a link's delay, bandwidth and
+ * packet faults.
+ */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { type OwnProfile, profileText, unknownProfileText } from '@n3x/core/model/host/link-profile';
 import type { Context } from '../../invocation/context.ts';
@@ -27,7 +30,7 @@ export async function list(context: Context): Promise<void> {
   await showList<Profile>(context, answer, { name: ({ name }) => name, table });
 }
 
-/** `network profile show NAME`. Its JSON is a profile of n3x-sim. */
+/** `network profile show NAME`. n3x-sim accepts its JSON output as a profile. */
 export async function show(context: Context, [name = '']: readonly string[]): Promise<void> {
   const answer = await context.call('listLinkProfiles', { query: context.consistency });
   const found = answer.items.find((one) => one.name === name);

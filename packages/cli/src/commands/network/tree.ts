@@ -1,4 +1,4 @@
-/** The verbs of networks. */
+/** Declares the `network` verbs. */
 
 import { Argument, type Command, Option } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
@@ -92,7 +92,8 @@ export function addNetworks(program: Command, terminal: Terminal): void {
       '--hold <duration>',
       'how long to reserve a released address; 0 reserves none, and frees all reserved ones',
     );
-  // These cannot change. The verb takes them to name the way around.
+  // These settings cannot be changed. The flags are accepted so that the verb's error can tell the user what to do
+  // instead.
   for (const flag of ['mtu', 'ipv4', 'ipv6', 'vxlan', 'bridge'])
     set.addOption(new Option(`--${flag} <value>`).hideHelp());
   addRules(verbsOf(noun.command('acl').description('say which VMs of a network may connect to each other'), terminal));

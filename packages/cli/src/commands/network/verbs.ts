@@ -1,4 +1,4 @@
-/** The verbs of networks. */
+/** Implements `network list`, `show`, `create`, `set` and `delete`. */
 
 import type { Context } from '../../invocation/context.ts';
 import { defaultText, networkDetails, networkTable } from '../../output/network-text.ts';

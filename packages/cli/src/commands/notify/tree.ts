@@ -1,4 +1,4 @@
-/** The verbs of channels for notifications. */
+/** Declares the `notify` verbs, which manage notification channels. */
 import type { Command } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { repeated, verbsOf } from '../../verbs/verb.ts';
@@ -20,7 +20,7 @@ export function addNotify(program: Command, terminal: Terminal): void {
   })
     .argument(...CHANNEL)
     .argument('<type>', 'webhook, ntfy or mail')
-    // The verb refuses them itself, without repeating them.
+    // The verb rejects excess arguments itself, without echoing them: they may contain a token.
     .allowExcessArguments()
     .option('--url-file <path>', 'file on the hosts with the URL of the webhook or topic')
     .option('--token-file <path>', 'file on the hosts with a bearer token')

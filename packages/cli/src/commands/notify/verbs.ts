@@ -12,7 +12,10 @@ import { showList } from '../../verbs/listing.ts';
 import type { WaitFlag } from '../../wait/hosts-wait.ts';
 import { pollWithProgress } from '../../wait/poll.ts';
 
-/** Default time limit of a test in ms. An attempt of a lost host may come first. */
+/**
+ * Default time limit of a test, in ms. The test may have to wait for an earlier delivery attempt by an unreachable
+ * host.
+ */
 const TEST_MS = 90_000;
 
 type Flags = { readonly after: string; readonly to?: readonly string[] } & Partial<
@@ -23,7 +26,10 @@ function flagOf(field: PropertyKey | undefined): string {
   return field === 'afterSeconds' ? '--after' : `--${String(field).replace('File', '-file')}`;
 }
 
-/** No error repeats a value, which may be a URL with a token. */
+/**
+ * Validates the arguments and flags, and returns the channel's settings. Errors never echo a value, because it may be a
+ * URL with a token.
+ */
 function settingsOf([name, type, ...more]: readonly string[], { after, ...flags }: Flags): ChannelSettings {
   if (more.length > 0 || (type !== 'webhook' && type !== 'ntfy' && type !== 'mail')) {
     throw new UsageError(

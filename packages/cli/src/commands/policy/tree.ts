@@ -1,4 +1,4 @@
-/** The verbs of policies. */
+/** Declares the `policy` verbs. */
 import type { Command } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { verbsOf } from '../../verbs/verb.ts';

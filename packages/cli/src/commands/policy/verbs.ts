@@ -1,4 +1,4 @@
-/** The verbs of policies. */
+/** Implements the `policy` verbs. */
 import { parse } from 'node:path';
 import { nameSchema } from '@n3x/core/model/names';
 import type { Policy } from '@n3x/core/model/user/user';
@@ -9,13 +9,13 @@ import { printable } from '../../sdk/texts/printable.ts';
 import { readInput } from '../../terminal/text-input.ts';
 import { readingVerbs, refuseExisting } from '../../verbs/listing.ts';
 
-const START_LENGTH = 70;
+const PREVIEW_LENGTH = 70;
 
 function columns(nowMs: number): Column<Policy>[] {
   return [
     { head: 'NAME', cell: ({ name }) => name },
     { head: 'AGE', cell: ({ createdAtMs }) => formatAge(createdAtMs, nowMs) },
-    { head: 'BEGINS WITH', cell: ({ text }) => printable(text.trim().split('\n', 1).join()).slice(0, START_LENGTH) },
+    { head: 'BEGINS WITH', cell: ({ text }) => printable(text.trim().split('\n', 1).join()).slice(0, PREVIEW_LENGTH) },
   ];
 }
 

@@ -1,4 +1,4 @@
-/** The verbs of projects. */
+/** Declares the `project` verbs. */
 import type { Command } from 'commander';
 import { STRATEGIES } from '../../sdk/requests/choices.ts';
 import type { Terminal } from '../../terminal/terminal.ts';

@@ -1,3 +1,4 @@
+/** Implements the `project` verbs. */
 import type { Context } from '../../invocation/context.ts';
 import { approvalsText, projectDetails, projectLine, projectTable } from '../../output/project-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';

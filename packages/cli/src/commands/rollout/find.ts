@@ -5,8 +5,8 @@ import { isOver } from '../../output/rollout-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 
 /**
- * The given name, or else the name of the rollout that `fits`. With `orLast`, the last rollout if none fits. Throws
- * `UsageError` if several fit, or none.
+ * Returns `name` if it is given, or else the name of the only rollout that `fits`. With `orLast`, falls back to the
+ * last rollout if none fits. Throws `UsageError` if several fit, or none.
  */
 export async function rolloutName(
   context: Context,
@@ -25,7 +25,7 @@ export async function rolloutName(
   throw new UsageError(`name one of the rollouts that are ${what}: ${found.map((one) => one.name).join(', ')}`);
 }
 
-/** Which rollouts come into question. */
+/** Selects the candidate rollouts. */
 interface Wanted {
   readonly fits?: (rollout: RolloutView) => boolean;
   /** What `fits` means, for errors. */

@@ -1,4 +1,7 @@
-/** `rollout logs`: what a rollout did on a host. Following goes on while the host, or its n3xd, restarts. */
+/**
+ * `rollout logs`: prints what a rollout did on a host. With `--follow`, it reconnects when the host or its n3xd
+ * restarts.
+ */
 import { N3xError } from '@n3x/core/base/errors';
 import type { Context } from '../../invocation/context.ts';
 import { pause } from '../../sdk/client/deadline.ts';
@@ -10,8 +13,8 @@ import { LINES_MAX, type LogReader, readLog, TRANSIENT } from '../../verbs/log-r
 /** Time limit in ms for a read of the rollout. */
 const READ_MS = 12_000;
 const PAUSE_MS = 1_000;
-/** Lines of the journal begin with their time. Those before are the output of Nix. */
-const TIMED = /^(\d{4}-\d\d-\d\dT[\d:.]+Z) /;
+/** Matches the timestamp that starts a journal line. The lines before the first timestamp are the output of Nix. */
+const TIMESTAMP = /^(\d{4}-\d\d-\d\dT[\d:.]+Z) /;
 
 /** Flags of `rollout logs`. */
 export interface LogsOptions {
@@ -20,7 +23,7 @@ export interface LogsOptions {
 }
 
 /** The last rollout with this host. Throws `UsageError` if no rollout had it. */
-async function lastWith(context: Context, host: string): Promise<string> {
+async function lastRolloutWith(context: Context, host: string): Promise<string> {
   const read = { deadline: context.requestDeadline(), query: context.consistency };
   const { items } = await context.call('listRollouts', read);
   for (const { name } of items.toReversed()) {
@@ -34,7 +37,7 @@ async function lastWith(context: Context, host: string): Promise<string> {
 export async function logs(context: Context, args: readonly string[], options: LogsOptions): Promise<void> {
   const lines = parseWholeNumber('--lines', options.lines, 0, LINES_MAX);
   const host = args.at(-1) ?? '';
-  const name = args.length > 1 ? (args[0] ?? '') : await lastWith(context, host);
+  const name = args.length > 1 ? (args[0] ?? '') : await lastRolloutWith(context, host);
   await readLog(context, host, options.follow === true, (reader) => printLog(reader, name, host, lines));
 }
 
@@ -48,7 +51,8 @@ async function printLog(reader: LogReader, name: string, host: string, lines: nu
   let wasOpened = false;
   while (!signal.aborted) {
     try {
-      // After a loss, the whole log shows what happened meanwhile.
+      // After a lost connection, fetch the whole log so that nothing is missed. The filter drops the lines that were
+      // already printed.
       const body = await reader.open('getRolloutLog', {
         params: { name, host },
         query: { lines: wasOpened ? LINES_MAX : lines, follow: reader.follows },
@@ -64,7 +68,10 @@ async function printLog(reader: LogReader, name: string, host: string, lines: nu
   }
 }
 
-/** Whether the host's part is over, so that nothing more will come. False while no host answers. */
+/**
+ * Whether the rollout has ended and the host is unreachable, so that no more lines will come. False while no n3xd
+ * answers.
+ */
 async function isOver(context: Context, name: string, host: string): Promise<boolean> {
   try {
     const read = { deadline: context.deadline(READ_MS), query: { consistency: 'stale' as const } };
@@ -88,12 +95,15 @@ async function* filterLines(body: AsyncIterable<Buffer>, keep: (line: string) =>
   if (rest !== '') yield Buffer.from(rest);
 }
 
-/** Makes a filter that passes each line of the journal once. It remembers the last time, and the lines with that time. */
+/**
+ * Creates a filter that passes each journal line only once. It remembers the latest timestamp, and the lines with that
+ * timestamp.
+ */
 function newLineFilter(): (line: string) => boolean {
   let lastTime = '';
   const lastLines = new Set<string>();
   return (line) => {
-    const [, time] = TIMED.exec(line) ?? [];
+    const [, time] = TIMESTAMP.exec(line) ?? [];
     if (time === undefined) return lastTime === '';
     if (time < lastTime || lastLines.has(line)) return false;
     if (time !== lastTime) lastLines.clear();

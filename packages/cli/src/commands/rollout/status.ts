@@ -38,9 +38,9 @@ async function watch(context: Context, name: string): Promise<void> {
     onChange: async (now, before) => {
       first ??= now.state;
       if (context.quiet) return;
-      const isNews = before === undefined || before.state !== now.state;
+      const isNewState = before === undefined || before.state !== now.state;
       const lines = changedHosts(before, now).map((host) => hostLine(host, context.paint));
-      await context.showItem(now, () => (isNews ? rolloutLine(now, now.state) : '') + lines.join(''));
+      await context.showItem(now, () => (isNewState ? rolloutLine(now, now.state) : '') + lines.join(''));
     },
   });
   const failure = rolloutFailure(first ?? last.state, last);

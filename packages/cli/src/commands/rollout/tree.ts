@@ -1,4 +1,4 @@
-/** The verbs of rollouts. */
+/** Declares the `rollout` verbs. */
 import { type Command, Option } from 'commander';
 import { OFFLINE_MODES } from '../../sdk/requests/choices.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
@@ -100,7 +100,9 @@ The options below belong to the plan: "n3xctl rollout start" uses them.`,
   });
 }
 
-/** Flags that say which hosts go, and how carefully. A follow has them too. */
+/**
+ * Adds the flags that select the hosts and control how cautiously they are updated. The `follow` verbs use them too.
+ */
 export function withHostRules(command: Command): Command {
   return command
     .addOption(repeated('--select <label>', 'only hosts with this label: KEY=VALUE'))

@@ -12,7 +12,7 @@ import { rolloutName } from './find.ts';
 
 type Change = RouteResult<'startRollout'>;
 
-/** Flag of all verbs after which hosts change. */
+/** The `--wait` flag of the verbs that make hosts change. */
 interface Wait {
   readonly wait?: boolean;
 }
@@ -64,7 +64,10 @@ export async function start(context: Context, args: readonly string[], options: 
   await showEnd(context, answer, wait === true, 'started');
 }
 
-/** Shows a change, or with `isAwaited` the rollout once it is over or needs a user. */
+/**
+ * Shows the result of a change. With `isAwaited`, waits until the rollout is over or paused, shows it, and throws if it
+ * has failed.
+ */
 async function showEnd(context: Context, answer: Change, isAwaited: boolean, done: string): Promise<void> {
   if (!isAwaited) return await showChange(context, answer, done);
   const { name, state } = answer.rollout;

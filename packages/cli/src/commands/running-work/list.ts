@@ -1,10 +1,14 @@
+/**
+ * `work list`: lists the work that is under way in the cluster, such as builds, moves and backups. It is derived from
+ * the lists of all kinds of objects.
+ */
 import { ERROR_CODES, isUnknownRoute, N3xError } from '@n3x/core/base/errors';
 import type { Context, StaleMark } from '../../invocation/context.ts';
 import { type Column, renderTable } from '../../output/table.ts';
 import { formatAge } from '../../sdk/texts/age.ts';
 import { moveText } from '../../sdk/texts/move-text.ts';
 import { printable } from '../../sdk/texts/printable.ts';
-import { type Work, type Workers, workOf } from '../../sdk/texts/work.ts';
+import { type ObjectsByKind, type Work, workOf } from '../../sdk/texts/work.ts';
 import { followList } from '../../verbs/follow-list.ts';
 import { type Rows, showList } from '../../verbs/listing.ts';
 
@@ -34,13 +38,16 @@ export async function list(
   flags: { readonly follow?: true },
 ): Promise<void> {
   const { client } = context;
-  /** Kinds that the user may not list, or that this n3xd does not know. Each refusal is audited, so it is asked once. */
-  const hidden = new Set<keyof Workers>();
-  const kinds = new Set<keyof Workers>();
+  /**
+   * Kinds that the user may not list, or that this n3xd does not know. They are not requested again, because each
+   * refusal is audited.
+   */
+  const hidden = new Set<keyof ObjectsByKind>();
+  const kinds = new Set<keyof ObjectsByKind>();
   const read = async () => {
     const request = { deadline: context.requestDeadline(), query: context.consistency };
     const marks: StaleMark[] = [];
-    const items = async <Item>(kind: keyof Workers, ask: () => Promise<StaleMark & { items: Item[] }>) => {
+    const items = async <Item>(kind: keyof ObjectsByKind, ask: () => Promise<StaleMark & { items: Item[] }>) => {
       try {
         if (hidden.has(kind)) return [];
         const answer = await ask();
@@ -54,7 +61,7 @@ export async function list(
         return [];
       }
     };
-    // This comes first and alone: a cluster that cannot answer is then asked only once.
+    // List the VMs first, so that only one request fails if the cluster cannot answer.
     const vms = await items('vm', () => client.call('listVms', request));
     const [follow, rollout, host, vmset, volume, snapshot, backup, image] = await Promise.all([
       items('follow', () => client.call('listFollows', request)),

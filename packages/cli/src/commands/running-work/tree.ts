@@ -1,4 +1,4 @@
-/** The verb that lists all work. */
+/** Declares `work list`. */
 import type { Command } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { verbsOf } from '../../verbs/verb.ts';

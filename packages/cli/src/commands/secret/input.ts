@@ -1,4 +1,4 @@
-/** Reads a value that must not be seen. */
+/** Reads a secret value from a file, standard input or a hidden prompt. */
 import { createReadStream } from 'node:fs';
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -8,7 +8,7 @@ import { SECRET_BYTES_MAX } from '@n3x/core/model/secret/secret-limits';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
 
-/** Without an output, readline shows nothing of the line. */
+/** Prompts for one line without echoing it: readline echoes nothing when it has no output stream. */
 async function askHidden({ stdin, stderr, interrupted }: Terminal, prompt: string): Promise<Buffer> {
   const asking = createInterface({ input: stdin, terminal: true, historySize: 0, signal: interrupted });
   stderr.write(`${prompt} (hidden): `);

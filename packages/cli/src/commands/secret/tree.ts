@@ -1,4 +1,4 @@
-/** The verbs of secrets. */
+/** Declares the `secret` verbs. */
 import { type Command, Option } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { acceptFlag } from '../../verbs/spellings.ts';
@@ -13,7 +13,7 @@ const RESTARTED = { until: 'the VMs that use it have restarted' };
 function withValue(command: Command): void {
   acceptFlag(command, '--follow <mode>', 'on-change')
     .argument(...SECRET)
-    // The verb refuses them itself, without repeating them.
+    // The verb rejects excess arguments itself, without echoing them: they may be the secret's value.
     .allowExcessArguments()
     .addOption(new Option('--random', 'generate a value of 64 hex digits').conflicts('file'))
     .option('--file <file>', 'read the value from a file')

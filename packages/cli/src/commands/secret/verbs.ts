@@ -1,4 +1,4 @@
-/** The verbs of secrets. */
+/** Implements the `secret` verbs. */
 
 import { randomBytes } from 'node:crypto';
 import type { VmView } from '@n3x/core/api/schemas';
@@ -28,8 +28,11 @@ function tell(context: Context, notes: readonly string[]): void {
   if (!context.structured && !context.quiet) for (const note of notes) context.note(`note: ${note}`);
 }
 
-/** Waits for the running VMs that use a secret. A set restarts its VMs a few at a time, so it counts as a whole. */
-async function waitForUsers(context: Context, name: string): Promise<void> {
+/**
+ * Waits until the running VMs that use a secret have restarted. For a VM of a set, waits for the whole set, which
+ * restarts its VMs a few at a time.
+ */
+async function waitForRestarts(context: Context, name: string): Promise<void> {
   const { request, whole: deadline } = waitDeadlines(context, true);
   const read = (name: string) => ({ deadline: request, params: { name }, query: {} });
   const users = new Map<string, VmView | SetView>();
@@ -46,7 +49,7 @@ async function waitForUsers(context: Context, name: string): Promise<void> {
   }
 }
 
-function storing(verb: 'create' | 'set' | 'rotate'): Handler<ValueFlags> {
+function storeHandler(verb: 'create' | 'set' | 'rotate'): Handler<ValueFlags> {
   return async (context, [name = '', ...more], { file, random, onChange: follow, wait }) => {
     context.refuseStale();
     if (more.length > 0 || name.includes('=')) {
@@ -64,7 +67,7 @@ function storing(verb: 'create' | 'set' | 'rotate'): Handler<ValueFlags> {
     const body = { value: value.toString('base64'), encoding: 'base64', rotate: verb === 'rotate', follow } as const;
     const answer = await context.call('setSecret', { params: { name }, body });
     const { changed, version, restarts } = answer;
-    if (wait && restarts > 0) await waitForUsers(context, name);
+    if (wait && restarts > 0) await waitForRestarts(context, name);
     const [one, several] = wait ? ['VM restarted', 'VMs restarted'] : ['VM restarts', 'VMs restart'];
     const then = restarts === 0 ? '' : `; ${restarts} ${restarts === 1 ? one : several}`;
     const text = () => `secret ${name}: ${changed ? 'set' : 'unchanged'}, version ${version}${then}\n`;
@@ -74,11 +77,11 @@ function storing(verb: 'create' | 'set' | 'rotate'): Handler<ValueFlags> {
 }
 
 /** `secret create NAME`. */
-export const create = storing('create');
+export const create = storeHandler('create');
 /** `secret set NAME`. */
-export const set = storing('set');
+export const set = storeHandler('set');
 /** `secret rotate NAME`. */
-export const rotate = storing('rotate');
+export const rotate = storeHandler('rotate');
 
 /** `secret show NAME`. */
 export const { show } = readingVerbs({
@@ -154,7 +157,10 @@ export async function remove(context: Context, [name = '']: readonly string[], {
   context.showNotes(answer);
 }
 
-/** `secret recovery-key`. It gets the key before the cluster uses it, so a lost answer loses no key. */
+/**
+ * `secret recovery-key`. Fetches the new key first and activates it in a second request, so that a lost response cannot
+ * leave the cluster with a key that nobody has.
+ */
 export async function recoveryKey(
   context: Context,
   _: readonly string[],

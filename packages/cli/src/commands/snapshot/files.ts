@@ -1,4 +1,4 @@
-/** Single files in a snapshot. They are read like those in a backup. */
+/** Lists and copies individual files in a snapshot, with the code that does so for backups. */
 import type { Context } from '../../invocation/context.ts';
 import { files as browse, type FileFlags } from '../backup/browse.ts';
 import { get as copy } from '../backup/get.ts';

@@ -1,4 +1,4 @@
-/** The verbs of snapshots, for a whole VM and for one volume. */
+/** Declares the `snapshot` verbs, which work on a whole VM or on one volume. */
 import type { Command } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { type AddVerb, verbsOf, YES } from '../../verbs/verb.ts';

@@ -1,4 +1,7 @@
-/** Each verb finds out whether it was given a VM or a volume, and passes the work on. */
+/**
+ * Implements the `snapshot` verbs. Each finds out whether its argument names a VM or a volume, and delegates
+ * accordingly.
+ */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { Context } from '../../invocation/context.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
@@ -13,12 +16,18 @@ function isMissing(error: unknown): boolean {
   return error instanceof N3xError && error.code === ERROR_CODES.notFound;
 }
 
-/** The full name of a volume, like `shop.db.data`, is no name that a VM could have. */
+/**
+ * Whether n3xd rejected the request as invalid. That happens when a volume's full name, like `shop.db.data`, is looked
+ * up as a VM.
+ */
 function isInvalid(error: unknown): boolean {
   return error instanceof N3xError && error.code === ERROR_CODES.invalid;
 }
 
-/** The volume that the first argument names, or undefined for a VM. A detached volume has only a uid and a name. */
+/**
+ * Returns a reference to the volume that `subject` names, or undefined if it names a VM. A detached volume is named by
+ * its uid or name alone, without `VM/`.
+ */
 async function volumeNamed(context: Context, subject: string): Promise<string | undefined> {
   if (subject.includes('/')) return await volumeRef(context, subject);
   const read = { deadline: context.requestDeadline(), query: context.consistency };
@@ -27,7 +36,7 @@ async function volumeNamed(context: Context, subject: string): Promise<string | 
     return undefined;
   } catch (noVm) {
     if (!isMissing(noVm) && !isInvalid(noVm)) throw noVm;
-    // The argument has got the selected project in front, like the name of any VM.
+    // The argument was prefixed with the selected project, as every VM name is. Undo that.
     const typed = subject.startsWith(`${context.project}.`) ? nameInProject(subject) : subject;
     const found = volumeRef(context, typed).then((ref) => context.call('getVolume', { ...read, params: { ref } }));
     const { uid } = await found.catch((error: unknown) => {
@@ -37,7 +46,10 @@ async function volumeNamed(context: Context, subject: string): Promise<string | 
   }
 }
 
-/** The arguments for the verbs of a volume's snapshots. */
+/**
+ * Converts `VM[/VOLUME] SNAPSHOT` to the arguments of the shared snapshot verbs: a volume and a name, or the id of a
+ * VM's snapshot.
+ */
 async function snapshotArguments(context: Context, [subject = '', name = '']: readonly string[]): Promise<string[]> {
   const volume = await volumeNamed(context, subject);
   if (volume !== undefined) return [volume, name];

@@ -1,13 +1,18 @@
-/** `tofu install`: writes the provider into a mirror in the file system. */
+/** `tofu install`: installs n3x's provider for OpenTofu and Terraform in a file system mirror. */
 import { chmod, mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import type { Context } from '../../invocation/context.ts';
 import { reasonOf } from '../../sdk/errors/file-error.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 
-/** Nobody can register a name under `.internal`, so no public registry can offer another provider in its place. */
+/**
+ * The provider's source address. Nobody can register a name under `.internal`, so no public registry can offer a
+ * different provider under it.
+ */
 const SOURCE = 'n3x.internal/n3x/n3x';
-/** Lock files have the hash of the script. So it names no path, and another text needs another version. */
+/**
+ * Lock files record the hash of `SCRIPT`. So the script must contain no path, and any change to it needs a new version.
+ */
 const VERSION = '1.0.0';
 const SCRIPT = '#!/bin/sh\nexec n3xctl tofu serve\n';
 

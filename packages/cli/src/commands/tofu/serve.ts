@@ -1,14 +1,14 @@
-/** `tofu serve`: the life of the provider's process. */
+/** `tofu serve`: runs the provider's process, which tofu starts. */
 
 import type { Context } from '../../invocation/context.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { listen } from '../../tofu/plugin/server.ts';
 import { Provider } from '../../tofu/provider.ts';
 
-/** Time in ms between two checks that tofu still runs. */
+/** Interval, in ms, of the check that tofu still runs. */
 const PARENT_MS = 1000;
 
-/** `tofu serve`. It ends when tofu says so, or is gone. */
+/** `tofu serve`. It ends when tofu tells it to, or when tofu has exited. */
 export async function serve(context: Context): Promise<void> {
   const { env, takeSignals } = context.terminal;
   const certificate = env['PLUGIN_CLIENT_CERT'];
@@ -16,14 +16,16 @@ export async function serve(context: Context): Promise<void> {
   const provider = new Provider(context);
   const { promise: ended, resolve: end } = Promise.withResolvers<void>();
   const server = await listen(certificate, provider.methods(), end);
-  // Ctrl-C reaches tofu too, which still needs the answers to its open calls for its state.
-  const giveBack = takeSignals?.((signal) => (signal === 'SIGINT' || signal === 'SIGTERM' ? provider.stop() : end()));
+  // Keep serving after Ctrl-C: tofu gets the signal too, and needs the answers to its open calls to write its state.
+  const restoreSignals = takeSignals?.((signal) =>
+    signal === 'SIGINT' || signal === 'SIGTERM' ? provider.stop() : end(),
+  );
   const parent = process.ppid;
   const timer = setInterval(() => process.ppid === parent || end(), PARENT_MS);
   context.write(server.handshake);
   await ended;
   clearInterval(timer);
-  giveBack?.();
+  restoreSignals?.();
   provider.close();
   await server.close();
 }

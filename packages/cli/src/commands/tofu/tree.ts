@@ -1,4 +1,4 @@
-/** The verbs of the provider for OpenTofu and Terraform. */
+/** Declares the `tofu` verbs, which install and run the provider for OpenTofu and Terraform. */
 import type { Command } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { verbsOf } from '../../verbs/verb.ts';

@@ -1,4 +1,4 @@
-/** The verbs of join tokens. */
+/** Declares the `token` verbs, which manage join tokens. */
 import { type Command, Option } from 'commander';
 import { HOST_ROLES } from '../../sdk/requests/choices.ts';
 import type { Terminal } from '../../terminal/terminal.ts';

@@ -1,4 +1,4 @@
-/** The verbs of join tokens. */
+/** Implements the `token` verbs, which manage join tokens. */
 import type { TokenView } from '@n3x/core/api/schemas';
 import type { HostRole } from '@n3x/core/model/host/host';
 import type { Context } from '../../invocation/context.ts';
@@ -33,7 +33,7 @@ export async function create(
   }
 }
 
-/** The host that a token let in: by its name, or by its id when it is in the cluster no more. */
+/** Names the host that joined with a token, or gives its id if it has left the cluster. */
 function usedBy({ usedBy: user }: TokenView): string {
   if (user === undefined) return '-';
   return user.hostName ?? `host ${user.hostId}, gone`;

@@ -1,4 +1,4 @@
-/** `top --since`: what hosts, pools and VMs have used. */
+/** `top --since`: shows the usage history of hosts, pools and VMs. */
 import type { HostUsageHistory, VmUsageHistory } from '@n3x/core/api/usage-history-routes';
 import { ERROR_CODES, isUnknownRoute, N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
@@ -11,9 +11,9 @@ import { parseSince } from '../../sdk/requests/duration.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { findEither } from '../../verbs/vm-or-set.ts';
 
-/** Maximum number of hosts, and of VMs, of one run. Each takes a request. */
+/** Maximum number of hosts, and of VMs, in one run. Each needs its own request. */
 const SUBJECTS_MAX = 200;
-const AT_A_TIME = 8;
+const CONCURRENCY = 8;
 
 /** The flags of `top` that choose a history. */
 export interface HistoryOptions {
@@ -47,7 +47,10 @@ async function chooseVms(context: Context, names: readonly string[], options: Hi
   return [...vms];
 }
 
-/** The named host, or else all that have the pool. A member of a project sees none, unless it asks for them. */
+/**
+ * Returns the host of `--host`, else the hosts with the pool of `--pool`, else all hosts. A member of a project gets no
+ * hosts without these flags.
+ */
 async function chooseHosts(context: Context, { host, pool }: HistoryOptions): Promise<string[]> {
   if (host !== undefined) return [host];
   if (pool === undefined) {
@@ -56,7 +59,7 @@ async function chooseHosts(context: Context, { host, pool }: HistoryOptions): Pr
   }
   const { items } = await context.call('listHosts', { query: context.consistency });
   const having = items.filter(({ pools }) => pools.some(({ name }) => name === pool));
-  // The pools of all hosts go into the error.
+  // If no host has the pool, read all hosts, so that the error can list their pools.
   return (having.length > 0 ? having : items).map(({ name }) => name);
 }
 
@@ -69,14 +72,14 @@ async function readAll<T>(names: readonly string[], problems: string[], read: (n
       (error: unknown) => {
         if (isUnknownRoute(error))
           throw new N3xError(ERROR_CODES.version, 'this n3xd has no history: upgrade it, or ask another host');
-        const mayPass = ['N3X_UNREACHABLE', 'N3X_TIMEOUT', 'N3X_NOT_FOUND'];
-        if (names.length === 1 || !(error instanceof N3xError) || !mayPass.includes(error.code)) throw error;
+        const tolerated = ['N3X_UNREACHABLE', 'N3X_TIMEOUT', 'N3X_NOT_FOUND'];
+        if (names.length === 1 || !(error instanceof N3xError) || !tolerated.includes(error.code)) throw error;
         problems.push(`no history of ${name}: ${error.message}`);
         return [];
       },
     );
-  for (let at = 0; at < names.length; at += AT_A_TIME)
-    found.push(...(await Promise.all(names.slice(at, at + AT_A_TIME).map(readOne))).flat());
+  for (let at = 0; at < names.length; at += CONCURRENCY)
+    found.push(...(await Promise.all(names.slice(at, at + CONCURRENCY).map(readOne))).flat());
   return found;
 }
 

@@ -1,4 +1,4 @@
-/** `top` on a terminal. It restores the terminal however it ends. */
+/** Runs the live display of `top` on a terminal, and always restores the terminal afterwards. */
 import { emitKeypressEvents, type Key } from 'node:readline';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Usage } from '@n3x/core/api/usage-routes';
@@ -12,7 +12,10 @@ import { printable } from '../../sdk/texts/printable.ts';
 import { untilStopped } from '../../verbs/until-stopped.ts';
 import { Screen } from './screen.ts';
 
-/** The alternate screen, without cursor and without wrapping of lines (xterm's private modes). */
+/**
+ * Escape sequences that enter and leave the alternate screen, with the cursor hidden and line wrapping off (xterm's
+ * private modes).
+ */
 const ENTER = '\x1b[?1049h\x1b[?25l\x1b[?7l';
 const LEAVE = '\x1b[?7h\x1b[?25h\x1b[?1049l';
 
@@ -24,7 +27,10 @@ export interface Live {
   readonly order: UsageOrder;
 }
 
-/** Measures until the signal. The last figures stay while n3xd is away. */
+/**
+ * Redraws and measures in a loop until `signal` aborts. The last measurements stay on screen while n3xd does not
+ * answer.
+ */
 async function keepMeasuring(live: Live, screen: Screen, draw: () => void, signal: AbortSignal): Promise<void> {
   let measuredAt = new Date();
   while (!signal.aborted) {
@@ -52,7 +58,7 @@ export async function showLive(context: Context, live: Live): Promise<void> {
     const size = { rows: stdout.rows || 24, columns: stdout.columns || 80 };
     const lines = screen.lines(size, context.options.output === 'wide', context.paint);
     const rows = Array.from({ length: size.rows }, (_, at) => `\x1b[K${lines[at] ?? ''}`);
-    // The cursor rests on the second line, so a note about a slow answer covers only the help.
+    // Park the cursor on the second line, so that a note about a slow answer overwrites only the help.
     stdout.write(`\x1b[H${rows.join('\r\n')}\x1b[2H`);
   };
   const press = (_text: unknown, { name = '', ctrl }: Key): void => {
@@ -62,7 +68,7 @@ export async function showLive(context: Context, live: Live): Promise<void> {
     draw();
   };
   emitKeypressEvents(stdin);
-  // A terminal that has gone fails to read, and to leave raw mode.
+  // If the terminal has gone away, both reading and leaving raw mode emit an error.
   stdin.on('keypress', press).once('end', quit.resolve).on('error', quit.reject);
   stdin.setRawMode?.(true);
   stdout.on('resize', draw).write(ENTER);

@@ -1,29 +1,29 @@
-/** The content of the live screen, and the effect of keys on it. */
+/** Lays out the live screen of `top`, and handles its keys for sorting and scrolling. */
 import type { Usage } from '@n3x/core/api/usage-routes';
 import { sortedUsage, type UsageOrder, unansweredLines, usageTables } from '../../output/usage-text.ts';
 import type { Paint } from '../../terminal/terminal.ts';
 
 const ORDER_KEYS: Readonly<Record<string, UsageOrder>> = { c: 'cpu', m: 'memory', d: 'disk', n: 'network', a: 'name' };
 const HELP = 'c cpu  m memory  d disk  n network  a name  r reverse  arrows scroll  q quit';
-/** More hosts without figures share one line. */
+/** If more hosts than this have not answered, they are listed on a single line. */
 const UNANSWERED_LINES = 3;
 
 /** The state of the screen. */
 export class Screen {
   usage: Usage;
-  /** Why the figures are old. */
+  /** Why the measurements are out of date. */
   problem: string | undefined;
   #order: UsageOrder;
   #isReversed = false;
-  #first = 0;
-  #page = 1;
+  #firstRow = 0;
+  #pageSize = 1;
 
   constructor(usage: Usage, order: UsageOrder) {
     this.usage = usage;
     this.#order = order;
   }
 
-  /** Takes a key by its name in `node:readline`. */
+  /** Handles a key press. `key` is the key's name in `node:readline`. */
   press(key: string): void {
     const all = this.usage.items.length;
     const moves: Record<string, number> = {
@@ -31,17 +31,17 @@ export class Screen {
       k: -1,
       down: 1,
       j: 1,
-      pageup: -this.#page,
-      pagedown: this.#page,
+      pageup: -this.#pageSize,
+      pagedown: this.#pageSize,
       home: -all,
       end: all,
     };
-    this.#first += moves[key] ?? 0;
+    this.#firstRow += moves[key] ?? 0;
     const order = ORDER_KEYS[key];
     if (order === undefined && key !== 'r') return;
     this.#order = order ?? this.#order;
     this.#isReversed = key === 'r' && !this.#isReversed;
-    this.#first = 0;
+    this.#firstRow = 0;
   }
 
   /** The lines for a terminal of this size. Hosts get at most a third of it. */
@@ -55,12 +55,12 @@ export class Screen {
         : unansweredLines(usage)),
     ];
     const hosts = usage.hosts.slice(0, Math.max(0, Math.floor(size.rows / 3) - 2));
-    this.#page = Math.max(1, size.rows - 4 - problems.length - (hosts.length === 0 ? 0 : hosts.length + 2));
-    this.#first = Math.max(0, Math.min(this.#first, usage.items.length - this.#page));
-    const items = usage.items.slice(this.#first, this.#first + this.#page);
+    this.#pageSize = Math.max(1, size.rows - 4 - problems.length - (hosts.length === 0 ? 0 : hosts.length + 2));
+    this.#firstRow = Math.max(0, Math.min(this.#firstRow, usage.items.length - this.#pageSize));
+    const items = usage.items.slice(this.#firstRow, this.#firstRow + this.#pageSize);
     const title = [
-      ...(usage.hosts.length === 0 ? [] : [`hosts: ${partText(0, hosts.length, usage.hosts.length)}`]),
-      `running VMs: ${partText(this.#first, items.length, usage.items.length)}`,
+      ...(usage.hosts.length === 0 ? [] : [`hosts: ${rangeText(0, hosts.length, usage.hosts.length)}`]),
+      `running VMs: ${rangeText(this.#firstRow, items.length, usage.items.length)}`,
       `sorted by ${this.#order}${this.#isReversed ? ', reversed' : ''}`,
     ];
     const fit = (line: string): string => line.slice(0, size.columns);
@@ -74,6 +74,6 @@ export class Screen {
   }
 }
 
-function partText(first: number, shown: number, all: number): string {
+function rangeText(first: number, shown: number, all: number): string {
   return shown === all || shown === 0 ? String(all) : `${first + 1}-${first + shown} of ${all}`;
 }

@@ -21,7 +21,10 @@ export interface TopOptions {
   readonly pool?: string;
 }
 
-/** Whether a VM is one of `names`, or belongs to a set among them. Notes VMs that do not run, and rejects unknown names. */
+/**
+ * Returns a filter that accepts the VMs in `names` and the members of the sets in `names`, or all VMs if it is empty.
+ * Prints a note for a VM that is not running, and rejects for an unknown name.
+ */
 async function filterOf(context: Context, names: readonly string[]): Promise<(vm: string) => boolean> {
   const sets = new Set<string>();
   for (const name of names) {

@@ -1,4 +1,4 @@
-/** `ui [PAGE]`: serves the web page until the user interrupts. */
+/** `ui [PAGE]`: serves the web UI until the user interrupts. */
 
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -34,7 +34,7 @@ function isInBackground(): boolean {
 async function listen(context: Context, flags: UiFlags, sessions: Sessions): Promise<UiServer> {
   const port = flags.port === undefined ? 0 : parseWholeNumber('--port', flags.port, 0, 65_535);
   const { client, timeoutMs } = context;
-  // A wrong key or a question of ssh belongs in the terminal.
+  // Make one request first, so that a wrong API key or an ssh prompt appears in the terminal.
   await client.call('getVersion', { deadline: context.requestDeadline() });
   const about = {
     readOnly: flags.readOnly === true,
@@ -55,7 +55,7 @@ export async function open(context: Context, [page = '']: readonly string[], fla
   await openAt(context, pagePath(page, context.project), flags);
 }
 
-/** Serves the page. Prints links to `path` on standard output, and advice on standard error. */
+/** Serves the web UI. Prints one-time links to `path` on standard output, and advice on standard error. */
 export async function openAt(context: Context, path: string, flags: UiFlags): Promise<void> {
   const { env, stdin, interrupted } = context.terminal;
   if (context.options.stale === true) throw new UsageError('--stale has no effect on the web UI: leave it out');

@@ -1,4 +1,4 @@
-/** `vm screen NAME`: the screen in the web page, or on a socket for a VNC viewer. */
+/** `vm screen NAME`: opens the VNC console in the web UI, or serves it on a socket for a VNC viewer. */
 import { requireScreen } from '@n3x/core/model/vm/screen';
 import type { Context } from '../../invocation/context.ts';
 import { throwIfForbidden } from '../../verbs/permission.ts';
@@ -10,7 +10,10 @@ export interface ScreenFlags extends UiFlags {
   readonly listen?: string;
 }
 
-/** Runs until the user interrupts. A stopped VM is no error, because an installer may want a key right at its start. */
+/**
+ * Runs until the user interrupts. A stopped VM is not an error, because an installer may need a key press right after
+ * the VM starts.
+ */
 export async function screen(context: Context, [name = '']: readonly string[], flags: ScreenFlags): Promise<void> {
   // Like the console, the screen needs no quorum.
   const vm = await context.call('getVm', { params: { name }, query: { consistency: 'stale' } });

@@ -1,4 +1,7 @@
-/** `vm screen --listen`. The screen has no password, so viewers get a socket that only the user can open, and no port. */
+/**
+ * `vm screen --listen`: relays a VM's VNC console to local viewers. The console has no password, so it is served on a
+ * Unix socket that only the user can open, and never on a TCP port.
+ */
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { resolve } from 'node:path';
@@ -14,7 +17,10 @@ import { untilStopped } from '../../verbs/until-stopped.ts';
 import { isFinal } from '../guest/guest-ports.ts';
 
 const VIEWERS_MAX = 16;
-/** The limit of macOS. Linux allows 107, and some versions of Node silently cut a longer path. */
+/**
+ * Maximum length of a socket path on macOS. Linux allows 107, and some versions of Node silently truncate a longer
+ * path.
+ */
 const PATH_BYTES_MAX = 103;
 const OWNER_ONLY_UMASK = 0o177;
 
@@ -34,7 +40,7 @@ async function listen(server: Server, path: string): Promise<void> {
   }
 }
 
-/** Carries the screen until either side closes. */
+/** Connects one viewer to the VM's VNC console, until either side closes. */
 async function serve(context: Context, name: string, viewer: Socket): Promise<void> {
   const gone = new AbortController();
   const { signal } = gone;

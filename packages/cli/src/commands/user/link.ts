@@ -15,6 +15,7 @@ function parseOrigin(text: string): string {
   throw new UsageError('--url: write https://HOST:PORT, without a path');
 }
 
+/** Returns the URL of the cluster's web UI. Throws if no host serves it. */
 function pageOf({ pageUrl, endpoints }: Reach): string {
   if (pageUrl !== undefined) return pageUrl;
   if (endpoints.length > 0) {
@@ -24,8 +25,11 @@ function pageOf({ pageUrl, endpoints }: Reach): string {
   throw new N3xError('N3X_REFUSED', message);
 }
 
-/** Says what the browser will show. It has the pins in hex. */
-function advice(origin: string, { endpoints }: Reach): string[] {
+/**
+ * Returns a note that the browser will warn about the certificate, with the hosts' pins in hex, as browsers show them.
+ * Empty without pins.
+ */
+function certificateAdvice(origin: string, { endpoints }: Reach): string[] {
   const named = endpoints.filter(({ urls }) => urls.includes(origin));
   const keys = (named.length > 0 ? named : endpoints).flatMap(({ host, pins: [pin] }) =>
     pin === undefined ? [] : [`\n  ${host}  ${Buffer.from(pin, 'base64').toString('hex')}`],
@@ -34,7 +38,10 @@ function advice(origin: string, { endpoints }: Reach): string[] {
   return keys.length === 0 ? [] : [warning + keys.join('')];
 }
 
-/** A typo must not create a user who can do nothing, and `--role` must not seem to limit a browser. */
+/**
+ * Rejects an unknown user unless `grant` is given, so that a typo does not create a user without roles. Also rejects a
+ * `grant` for a user with other roles, because the browser would get all of them.
+ */
 async function checkUser(context: Context, name: string, grant: Grant | undefined): Promise<void> {
   const user = await context.call('getUser', { params: { name } }).catch((error: unknown) => {
     if (!(error instanceof N3xError) || error.code !== 'N3X_NOT_FOUND') throw error;
@@ -49,7 +56,7 @@ async function checkUser(context: Context, name: string, grant: Grant | undefine
   );
 }
 
-/** Standard output has only the link. */
+/** `user link [USER]`. Standard output has only the link. */
 export async function link(
   context: Context,
   [named]: readonly string[],
@@ -79,5 +86,5 @@ export async function link(
     `one browser can log in as ${name}${role} until ${formatTime(answer.key.expiresAtMs)}`,
     ...answer.notes,
   ]);
-  for (const line of advice(origin, answer.cluster)) context.tell(line);
+  for (const line of certificateAdvice(origin, answer.cluster)) context.tell(line);
 }

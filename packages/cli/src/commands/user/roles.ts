@@ -1,4 +1,4 @@
-/** The verbs of roles and grants. */
+/** Implements `role list`, `role show`, `grant`, `revoke` and `can`. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { grantText } from '@n3x/core/model/user/role';
 import type { Context } from '../../invocation/context.ts';
@@ -59,7 +59,7 @@ export async function revoke(
   await showUserChange(context, name, answer, `no longer ${grantText(body)}`, `unchanged, was not ${grantText(body)}`);
 }
 
-/** `can [USER] ACTION [NAME]`. It means the same project and object as the real command would. */
+/** `can [USER] ACTION [NAME]`. It resolves the project and the object as the real command would. */
 export async function can(
   context: Context,
   args: readonly string[],

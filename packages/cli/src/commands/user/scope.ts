@@ -1,4 +1,7 @@
-/** The scope of a role. Only the command line decides it, because a default project is easy to forget. */
+/**
+ * Reads a role's scope, which is one project or the whole cluster. Only the command line decides it, because a default
+ * project is easy to forget.
+ */
 import { type Grant, grantSchema } from '@n3x/core/model/user/role';
 import type { Context } from '../../invocation/context.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
@@ -15,13 +18,18 @@ export function namedProject({ options: { project } }: Context, { cluster }: Sco
   return project;
 }
 
-/** The grant that the command line means. Throws `UsageError` if it could mean two. */
+/**
+ * Builds the grant from `role` and the flags. Throws `UsageError` if the scope is ambiguous: the user has a default
+ * project, but gave neither `--project` nor `--cluster`.
+ */
 export function grantOf(context: Context, role: string, flags: ScopeFlags): Grant {
   const project = namedProject(context, flags);
-  const isOpen = project === undefined && flags.cluster !== true && role !== 'admin';
-  const usual = isOpen ? context.chosenProject : undefined;
-  if (usual !== undefined) {
-    throw new UsageError(`say where the role ${role} applies: --project ${usual}, or --cluster for the whole cluster`);
+  const lacksScope = project === undefined && flags.cluster !== true && role !== 'admin';
+  const defaultProject = lacksScope ? context.chosenProject : undefined;
+  if (defaultProject !== undefined) {
+    throw new UsageError(
+      `say where the role ${role} applies: --project ${defaultProject}, or --cluster for the whole cluster`,
+    );
   }
   const parsed = grantSchema.safeParse({ role, ...(project === undefined ? {} : { project }) });
   if (parsed.success) return parsed.data;

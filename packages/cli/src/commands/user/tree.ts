@@ -1,4 +1,4 @@
-/** The verbs of users and their roles. */
+/** Declares the verbs for users and their roles. */
 import { Argument, type Command, Option } from 'commander';
 import { USER_ROLES } from '../../sdk/requests/choices.ts';
 import type { Terminal } from '../../terminal/terminal.ts';

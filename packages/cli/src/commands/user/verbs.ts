@@ -1,4 +1,4 @@
-/** The verbs of users. */
+/** Implements the `user` verbs, except `link`. */
 import { type Grant, grantText } from '@n3x/core/model/user/role';
 import { encodeInvitation } from '../../contexts/invitation.ts';
 import { keySecret } from '../../contexts/key-secret.ts';
@@ -32,7 +32,7 @@ export interface InviteFlags extends ScopeFlags {
   readonly ttl: string;
 }
 
-/** Reads those flags. Throws `UsageError`. */
+/** Reads an invitation's grant and lifetime from the flags. Throws `UsageError`. */
 export function invitationTerms(
   context: Context,
   flags: InviteFlags,

@@ -1,4 +1,7 @@
-/** The verbs that take a VM over and hand one back. */
+/**
+ * `vm adopt` takes over microVMs that the cluster does not manage. `vm release` stops managing a VM, and leaves its
+ * guest as it is.
+ */
 
 import type { FoundVmView } from '@n3x/core/api/adoption-routes';
 import type { VmChangeResponse } from '@n3x/core/api/schemas';
@@ -10,7 +13,7 @@ import { vmLine } from '../../output/vm-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { parseFlake } from '../../sdk/requests/flake-reference.ts';
 import { TRANSFER_TIMEOUT_MS, waitForTransfer } from '../../wait/transfer-wait.ts';
-import { bootedIf } from '../../wait/vm-wait.ts';
+import { waitForBootIf } from '../../wait/vm-wait.ts';
 
 /** Flags of `vm adopt`. */
 export interface AdoptOptions {
@@ -20,7 +23,7 @@ export interface AdoptOptions {
   readonly failover?: 'stay' | 'off' | 'restart';
 }
 
-/** Evaluating a flake takes its time. */
+/** Timeout of one adoption, in ms. It is long because a flake may have to be evaluated. */
 const ADOPT_TIMEOUT_MS = 120_000;
 
 /** The fields of a request that `--flake` sets. */
@@ -42,7 +45,12 @@ async function hasMicrovm(context: Context, host: string, name: string): Promise
   }
 }
 
-/** The host without `--host`: the one after the `#`, else the one that answers if it has the microVM, else the only one that does. */
+/**
+ * Chooses the host when `--host` is not given. In order of preference:
+ * - the host that `--flake` names after the `#`, unless it lacks the microVM
+ * - the host that answers this command, unless it lacks the microVM
+ * - the only host that has the microVM
+ */
 async function findHost(context: Context, name: string | undefined, attribute: string | undefined): Promise<string> {
   const listHosts = async () => (await context.call('listHosts')).items;
   if (attribute !== undefined && attribute !== name) {
@@ -63,7 +71,10 @@ async function findHost(context: Context, name: string | undefined, attribute: s
   return having[0] ?? (await hostOfAdopted(context, name));
 }
 
-/** A repeated command finds the microVM as a VM of the cluster. */
+/**
+ * Returns the host of a VM that is already adopted, so that the command can be repeated. Throws `N3X_NOT_FOUND` if
+ * there is none.
+ */
 async function hostOfAdopted(context: Context, name: string): Promise<string> {
   const { items } = await context.call('listVms');
   const host = items.find((vm) => vm.name === name)?.hostName;
@@ -102,7 +113,8 @@ export async function adopt(context: Context, [name]: readonly string[], options
   }
   const found = await context.call('listFound', { params: { name: host } });
   const adopted: VmChangeResponse[] = [];
-  // Another cluster may still want what it made: that is taken over by name only.
+  // `--all` skips microVMs that n3x made for another cluster or host, which may still need them. They must be adopted
+  // by name.
   const mayTake = ({ adoptable, kind, leftBy }: FoundVmView): boolean =>
     (adoptable || (kind === 'foreign' && given.flake !== undefined)) && leftBy === undefined;
   for (const { name: vm, flake } of found.items.filter(mayTake)) {
@@ -130,7 +142,7 @@ export async function release(context: Context, [name = '']: readonly string[]):
   const ask = () => context.call('releaseVm', { params: { name } });
   const answer = await ask().catch(async (error: unknown) => {
     if (!(error instanceof N3xError) || error.details?.['isTransferring'] !== true) throw error;
-    await bootedIf(context, true, await waitForTransfer(context, name, context.deadline(TRANSFER_TIMEOUT_MS)));
+    await waitForBootIf(context, true, await waitForTransfer(context, name, context.deadline(TRANSFER_TIMEOUT_MS)));
     return await ask();
   });
   context.showNotes(answer);

@@ -28,8 +28,8 @@ export interface CloneFlags extends Omit<RenameFlags, 'force'> {
   readonly net?: readonly string[];
 }
 
-/** A new name without a project is in the VM's project. */
-function beside(vm: string, name: string): string {
+/** Qualifies the new `name` with the project of `vm`, unless it names a project itself. */
+function inProjectOf(vm: string, name: string): string {
   return vmNameIn(vm.includes('.') ? vm.slice(0, vm.indexOf('.')) : DEFAULT_PROJECT, name);
 }
 
@@ -84,7 +84,7 @@ export async function clone(
   const { snapshot, host, start, quiesce, dryRun } = flags;
   const { request: deadline, whole } = waitDeadlines(context, flags.wait === true);
   const interfaces = flags.net && parseInterfaces('--net', flags.net);
-  const body = { to: beside(name, to), snapshot, host, start, quiesce, interfaces };
+  const body = { to: inProjectOf(name, to), snapshot, host, start, quiesce, interfaces };
   const answer = await context.call('cloneVm', { deadline, params: { name }, body, dryRun });
   await finish(context, answer, `cloned from ${name}`, flags, whole);
 }
@@ -97,7 +97,7 @@ export async function rename(
 ): Promise<void> {
   context.refuseStale();
   const { request: deadline, whole } = waitDeadlines(context, flags.wait === true);
-  const body = { to: beside(name, to), force: flags.force };
+  const body = { to: inProjectOf(name, to), force: flags.force };
   const answer = await context.call('renameVm', { deadline, params: { name }, body, dryRun: flags.dryRun });
   await finish(context, answer, `renamed from ${name}`, flags, whole);
 }

@@ -1,3 +1,4 @@
+/** `vm console`: attaches the terminal to a VM's serial console. */
 import type { Duplex } from 'node:stream';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import type { Context } from '../../invocation/context.ts';
@@ -13,8 +14,8 @@ const ESCAPE = 0x1d;
 type End = 'detached' | 'closed' | 'interrupted' | 'timedOut';
 
 /**
- * `vm console NAME`. On a terminal every key goes to the guest, Ctrl-C too; Ctrl-] detaches. Other input is sent
- * as it is, and its end leaves the console open, because a guest answers later than it is asked.
+ * `vm console NAME`. On a terminal, every key goes to the guest, including Ctrl-C. Ctrl-] detaches. Piped input is sent
+ * unchanged, and the console stays open after it ends, because the guest's answer comes later.
  */
 export async function attach(context: Context, [name = '']: readonly string[]): Promise<void> {
   const { stdin, interrupted } = context.terminal;
@@ -33,7 +34,7 @@ export async function attach(context: Context, [name = '']: readonly string[]): 
   if (raw) stdin.setRawMode?.(true);
   let end: End;
   try {
-    end = await carry(context, opened.stream, readOnly, signal, limit?.signal);
+    end = await relay(context, opened.stream, readOnly, signal, limit?.signal);
   } finally {
     if (raw) stdin.setRawMode?.(false);
     stdin.destroy();
@@ -49,8 +50,11 @@ export async function attach(context: Context, [name = '']: readonly string[]): 
   }
 }
 
-/** Carries bytes both ways until either side has enough. */
-function carry(
+/**
+ * Relays bytes in both directions until the user detaches, the console closes or `signal` aborts. Returns which
+ * happened.
+ */
+function relay(
   context: Context,
   console: Duplex,
   readOnly: boolean,
@@ -74,7 +78,7 @@ function carry(
         console.once('drain', () => stdin.resume());
       }
       if (escapeAt !== -1) {
-        // What was typed before still goes out.
+        // Flush what was typed before Ctrl-].
         if (readOnly || sent.length === 0) finish('detached');
         else console.write(Buffer.alloc(0), () => finish('detached'));
       }

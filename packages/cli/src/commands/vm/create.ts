@@ -1,3 +1,4 @@
+/** `vm create`: creates a VM, or with `--count` a set. */
 import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { Context } from '../../invocation/context.ts';
@@ -8,8 +9,8 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { namesImages, withMachine } from '../../sdk/requests/boot.ts';
 import { type SetFlags, setLimits } from '../../sdk/requests/set-limits.ts';
 import { callerKeys } from '../../sdk/requests/ssh-keys.ts';
-import { asBefore } from '../../sdk/requests/vm-defaults.ts';
-import { checkedSpec, namingFlags, type VmCreateFlags, vmRequest } from '../../sdk/requests/vm-request.ts';
+import { withExistingSettings } from '../../sdk/requests/vm-defaults.ts';
+import { checkedSpec, sendWithFlagErrors, type VmCreateFlags, vmRequest } from '../../sdk/requests/vm-request.ts';
 import { filesText, guestText, keepsAllFiles } from '../../sdk/texts/guest-text.ts';
 import { findEither, showSet } from '../../verbs/vm-or-set.ts';
 import { volumeRef } from '../../verbs/volume-reference.ts';
@@ -52,7 +53,7 @@ export async function create(context: Context, args: readonly string[], options:
   const hasMachine = image?.machine !== undefined && options.like === undefined;
   const request = hasMachine ? await requestFor(withMachine(flags, image)) : plain;
   images?.fitDisk(request, options, image);
-  await namingFlags(request, () => send(context, request, { ...(options.count && limits), ...options }));
+  await sendWithFlagErrors(request, () => send(context, request, { ...(options.count && limits), ...options }));
 }
 
 async function send(context: Context, request: VmCreateRequest, options: VmCreateOptions): Promise<void> {
@@ -71,7 +72,7 @@ async function send(context: Context, request: VmCreateRequest, options: VmCreat
   const deadlines = waitDeadlines(context, options.wait === true);
   const ask = (spec: VmCreateRequest['spec']) =>
     context.call('createVm', { deadline: deadlines.request, body: { ...request, spec } });
-  const answer = await asked(context, request, options, deadlines.request, ask);
+  const answer = await createIdempotently(context, request, options, deadlines.request, ask);
   context.showNotes(answer);
   const vm =
     options.wait === true
@@ -82,8 +83,8 @@ async function send(context: Context, request: VmCreateRequest, options: VmCreat
         })
       : answer.vm;
   if (options.wait && options.start && options.image && !options.ready && vm.spec.readiness.type === 'process') {
-    const wayOut = `if it has qemu-guest-agent, \`n3xctl vm update ${name} --ready agent\` lets n3x detect the end of the boot`;
-    context.tell(`QEMU runs, but the guest may still be booting: ${wayOut}`);
+    const advice = `if it has qemu-guest-agent, \`n3xctl vm update ${name} --ready agent\` lets n3x detect the end of the boot`;
+    context.tell(`QEMU runs, but the guest may still be booting: ${advice}`);
   }
   const { changed, index, notes, noteCodes } = answer;
   await context.show(
@@ -92,7 +93,10 @@ async function send(context: Context, request: VmCreateRequest, options: VmCreat
   );
 }
 
-/** What was done, what the VM has, and last how to log in. Of a flake of the user's only its author knows that. */
+/**
+ * Formats the result: what was done, the VM's resources, and how to log in. The last two are left out for a VM from the
+ * user's own flake, because n3x does not know them.
+ */
 function createdLine(
   vm: VmView,
   changed: boolean,
@@ -102,16 +106,16 @@ function createdLine(
   const line = vmLine(vm, changed ? 'created' : 'unchanged');
   const guest = guestText(vm, noteCodes);
   if (guest === '') return line;
-  // ssh does not find a key that has its own place.
+  // Add `-i`, because ssh does not find a key outside its default locations.
   const [, key] = (sshKey.length === 1 && /^([\w./~-]+)\.pub$/.exec(sshKey[0] ?? '')) || [];
   return `${line.trimEnd()}; ${guest}${key === undefined ? '' : ` -i ${key}`}\n`;
 }
 
 /**
- * Asks for what the flags say with defaults for the rest. Where that is there already with other defaults, the same words
- * have made it: then it is asked for as it is.
+ * Sends the create request through `ask`. If the name exists with different settings, retries with the existing values
+ * in place of the defaults. So a repeated command succeeds even if the defaults have changed.
  */
-async function asked<T>(
+async function createIdempotently<T>(
   context: Context,
   { name, spec }: VmCreateRequest,
   options: VmCreateOptions,
@@ -125,7 +129,7 @@ async function asked<T>(
       error instanceof N3xError && error.code === ERROR_CODES.conflict && 'fields' in (error.details ?? {});
     if (!differs || (options.flake ?? options.like) !== undefined) throw error;
     const found = await findEither(context, name, deadline);
-    const like = asBefore(spec, options, 'vm' in found ? found.vm.spec : found.set.template);
+    const like = withExistingSettings(spec, options, 'vm' in found ? found.vm.spec : found.set.template);
     const explained = (refusal: unknown) => ('vm' in found ? nameTaken(refusal, found.vm) : refusal);
     if (like === undefined) throw explained(error);
     return await ask(like).catch((refusal: unknown) => {
@@ -160,7 +164,7 @@ async function createSet(
   const deadlines = waitDeadlines(context, options.wait === true);
   const ask = (template: VmCreateRequest['spec']) =>
     context.call('createSet', { deadline: deadlines.request, body: body(template) });
-  const answer = await asked(context, request, options, deadlines.request, ask);
+  const answer = await createIdempotently(context, request, options, deadlines.request, ask);
   const { source } = answer.set.template;
   context.showNotes(answer);
   if (source.kind === 'inline' && !keepsAllFiles(source)) {

@@ -1,3 +1,4 @@
+/** `vm delete`: deletes VMs and sets. On a terminal, it asks before data is lost. */
 import type { VmView } from '@n3x/core/api/schemas';
 import type { SetView } from '@n3x/core/api/set-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -19,7 +20,7 @@ export interface DeleteOptions {
 
 type Found = { readonly vm: VmView } | { readonly set: SetView };
 
-/** The volumes that are deleted with it, in words. Undefined when it has none. n3x deletes no other data. */
+/** Describes the volumes that are deleted with a VM or set. Undefined if there are none. n3x deletes no other data. */
 export function deletedVolumesText(found: Found): string | undefined {
   const { source } = 'vm' in found ? found.vm.spec : found.set.template;
   if ('set' in found && (source.kind === 'flake' || source.modules.length > 0)) return 'any volumes of each VM';
@@ -31,7 +32,10 @@ export function deletedVolumesText(found: Found): string | undefined {
   return `${lost.length === 1 ? 'volume' : 'volumes'} ${names}${'set' in found ? ' of each VM' : ''}`;
 }
 
-/** Whether a VM may keep data on its host outside of volumes. A cluster before command format 8 lists no places. */
+/**
+ * Whether a VM may keep data on its host outside of volumes. Before command format 8, the cluster does not list where a
+ * VM keeps data, so this assumes that it may.
+ */
 function mayHaveOtherData({ home, data }: VmView): boolean {
   return home !== undefined && (data?.some(({ keeping }) => keeping === 'host') ?? true);
 }
@@ -63,8 +67,8 @@ export async function remove(context: Context, args: readonly string[], options:
     return one;
   };
   if (context.terminal.stdin.isTTY === true && !keeps && options.yes !== true) {
-    // A name that nothing has is reported below, with the others.
-    for (const name of args) await find(name).catch(unlessNotFound);
+    // Unknown names are ignored here, and reported below.
+    for (const name of args) await find(name).catch(ignoreNotFound);
     await confirm(context, found);
     deadlines = waitDeadlines(context, waits);
   }
@@ -89,6 +93,6 @@ export async function remove(context: Context, args: readonly string[], options:
   });
 }
 
-function unlessNotFound(error: unknown): void {
+function ignoreNotFound(error: unknown): void {
   if (!(error instanceof N3xError) || error.code !== ERROR_CODES.notFound) throw error;
 }

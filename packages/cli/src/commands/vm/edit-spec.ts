@@ -1,4 +1,4 @@
-/** A spec in the user's editor. */
+/** Lets the user edit a VM's spec as YAML in their editor. */
 import { spawn } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -16,7 +16,8 @@ import type { Terminal } from '../../terminal/terminal.ts';
 
 function runEditor(command: string, file: string, env: Terminal['env']): Promise<number> {
   return new Promise((resolve, reject) => {
-    // An editor's name may hold flags, as in `code --wait`: the shell splits it, and the file is no part of its text.
+    // The editor command may include flags, as in `code --wait`, so a shell splits it. The file is passed as `$1`, so
+    // that the shell does not interpret its name.
     const child = spawn('sh', ['-c', `${command} "$1"`, 'sh', file], {
       stdio: 'inherit',
       env: { ...process.env, ...env },
@@ -27,8 +28,8 @@ function runEditor(command: string, file: string, env: Terminal['env']): Promise
 }
 
 /**
- * The spec as it comes back from `$VISUAL` or `$EDITOR`, checked. An invalid text is kept, and the error names its file.
- * Rejects with `CommandFailure` and `UsageError`.
+ * Opens the spec in `$VISUAL` or `$EDITOR`, and returns the edited spec after validating it. An invalid file is kept,
+ * and the error names it. Rejects with `CommandFailure` or `UsageError`.
  */
 export async function editSpec(terminal: Terminal, name: string, spec: VmView['spec']): Promise<VmView['spec']> {
   const editor = terminal.env['VISUAL'] ?? terminal.env['EDITOR'];

@@ -1,3 +1,4 @@
+/** `vm explain`: shows why a VM is on its host, or why it has none. */
 import type { PlacementView } from '@n3x/core/api/placement-routes';
 import type { SetPlacementView } from '@n3x/core/api/set-routes';
 import type { Context } from '../../invocation/context.ts';
@@ -5,7 +6,7 @@ import { placementText } from '../../output/placement-text.ts';
 import { setPlacementText } from '../../output/set-placement-text.ts';
 import type { Deadline } from '../../sdk/client/deadline.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
-import { either } from '../../verbs/vm-or-set.ts';
+import { tryVmThenSet } from '../../verbs/vm-or-set.ts';
 
 /** The placement of a VM, or of the VMs of a set with this name. */
 async function explainEither(
@@ -15,13 +16,13 @@ async function explainEither(
   deadline: Deadline,
 ): Promise<{ readonly vm: PlacementView } | { readonly set: SetPlacementView }> {
   const request = { deadline, params: { name } };
-  return await either(
+  return await tryVmThenSet(
     () => context.call('explainVm', { ...request, query: { ...context.consistency, asOf } }),
     () => context.call('explainSet', { ...request, query: context.consistency }),
   );
 }
 
-/** `vm explain NAME [--as-of now|decision]`: of a VM or of all of a set. */
+/** `vm explain NAME [--as-of now|decision]`, for a VM or for all VMs of a set. */
 export async function explain(
   context: Context,
   [name = '']: readonly string[],

@@ -1,10 +1,11 @@
+/** `vm failover`: continues a VM of a lost host on another host, from its newest replica. */
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import { clockText, lossText, replacedNotes } from '../../output/replica-text.ts';
 import { vmLine } from '../../output/vm-text.ts';
-import { findEither, isSet } from '../../verbs/vm-or-set.ts';
+import { findEither, notAVmError } from '../../verbs/vm-or-set.ts';
 import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
 
 /** Flags of `vm failover`. */
@@ -14,8 +15,11 @@ export interface FailoverFlags {
   readonly wait?: boolean;
 }
 
-/** A refusal, with the time of the newest replica and what a failover would lose. */
-function withReplica({ replicas }: VmView, error: unknown): unknown {
+/**
+ * Adds a hint to a refusal: the time of the newest replica, and what a failover would lose. Returns other errors
+ * unchanged.
+ */
+function withReplicaHint({ replicas }: VmView, error: unknown): unknown {
   const newest = replicas?.newest ?? null;
   if (newest === null || !(error instanceof N3xError) || error.code !== ERROR_CODES.refused) return error;
   const has = `the replica on ${newest.hosts.join(', ')} has the data of ${clockText(newest.atMs, Date.now())}`;
@@ -28,15 +32,15 @@ export async function failover(context: Context, [name = '']: readonly string[],
   context.refuseStale();
   const { request: deadline, whole } = waitDeadlines(context, flags.wait === true);
   const found = await findEither(context, name, deadline);
-  if ('set' in found) throw isSet(name);
+  if ('set' in found) throw notAVmError(name);
   const request = { deadline, params: { name } };
   const body = { acceptLoss: flags.acceptLoss === true, ...(flags.to === undefined ? {} : { host: flags.to }) };
   const answer = await context.call('failoverVm', { ...request, body }).catch((error: unknown) => {
-    throw withReplica(found.vm, error);
+    throw withReplicaHint(found.vm, error);
   });
   context.showNotes(answer);
   const { snapshot, lossMs, replaced } = answer;
-  // The removal of a host stops its VMs. The replica tells whether the guest ran before that.
+  // Removing a host stops its VMs. Start the VM again if the replica shows that its guest was running before.
   const starts = found.vm.status.reason === 'HostRemoved' && snapshot.consistency !== 'stopped';
   const moved = starts ? (await context.call('startVm', { ...request })).vm : answer.vm;
   const waits = flags.wait === true && moved.power === 'running';

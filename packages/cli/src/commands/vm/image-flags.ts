@@ -1,4 +1,7 @@
-/** `--image` and `--iso` also take files. Those become images first. */
+/**
+ * Resolves the images in the flags of a VM. `--image` and `--iso` also accept local files, which are first uploaded as
+ * images.
+ */
 
 import { createHash } from 'node:crypto';
 import { createReadStream, existsSync } from 'node:fs';
@@ -17,12 +20,15 @@ import { DEFAULT_PROJECT, nameInProject, vmNameIn } from '../../sdk/requests/pro
 import type { VmFlags } from '../../sdk/requests/vm-request.ts';
 import { uploadImage } from '../image/upload.ts';
 
-/** The name of an image, or an entry of the catalogue. Everything else is a path. */
+/** Matches the name of an image, or an entry of the catalogue. Anything else may be a path. */
 const NO_PATH = /^[^./]*$|^[a-z][a-z0-9-]*\/\d[\d.]*$/;
-/** `PROJECT.IMAGE`, unless it ends like the file of an image. */
+/** Matches `PROJECT.IMAGE`, unless the last part is the extension of an image file. */
 const WITH_PROJECT = /^[a-z][a-z0-9-]*\.(?!(?:iso|img|raw|qcow2|vmdk|vdi|vhdx?|ova|xz|gz|zst|bz2)$)[a-z][a-z0-9-]*$/;
 
-/** The flags with names in the place of files, and the path for each such name. Throws `UsageError`. */
+/**
+ * Replaces the file paths in the flags by image names. Returns the new flags, and a map from each such name to its
+ * file. Throws `UsageError`.
+ */
 export function namedImages<Flags extends VmFlags>(
   { terminal }: Context,
   vm: string,
@@ -31,7 +37,7 @@ export function namedImages<Flags extends VmFlags>(
   const files = new Map<string, string>();
   const local = (flag: string, text: string): string => {
     const name = nameInProject(text);
-    if (vmNameIn(DEFAULT_PROJECT, text) === besideVm(vm, name)) return name;
+    if (vmNameIn(DEFAULT_PROJECT, text) === inProjectOf(vm, name)) return name;
     throw new UsageError(
       `${flag}: ${text} is not in the project of ${vm}, and projects do not share images: add it there with \`n3xctl image create\``,
     );
@@ -63,11 +69,14 @@ export function namedImages<Flags extends VmFlags>(
   ];
 }
 
-function besideVm(vm: string, image: string): string {
+function inProjectOf(vm: string, image: string): string {
   return vm.slice(0, vm.length - nameInProject(vm).length) + image;
 }
 
-/** Adds files to the project of a VM, unless its spec is wrong. With its digest, a file is sent only once. */
+/**
+ * Uploads the files as images of the VM's project. Throws first if the spec's boot settings are invalid. Each file's
+ * digest is sent too, so that the same file is uploaded only once.
+ */
 export async function uploadFiles(
   context: Context,
   vm: string,
@@ -79,7 +88,7 @@ export async function uploadFiles(
   if (problem !== undefined) throw new UsageError(`VM ${vm}: ${problem}`);
   for (const [image, from] of files) {
     const hash = createHash('sha256');
-    const name = besideVm(vm, image);
+    const name = inProjectOf(vm, image);
     try {
       for await (const piece of createReadStream(from, { signal: context.terminal.interrupted })) hash.update(piece);
     } catch (error) {
@@ -94,14 +103,14 @@ export async function uploadFiles(
   }
 }
 
-/** The image that a VM calls `ref`. Undefined if it does not exist yet. */
+/** Fetches the image `ref` from the VM's project. Returns undefined if it does not exist yet. */
 export async function findImage(context: Context, vm: string, ref: string): Promise<ImageView | undefined> {
-  const params = { name: besideVm(vm, localImageName(ref)) };
+  const params = { name: inProjectOf(vm, localImageName(ref)) };
   return await context.call('getImage', { params, query: { consistency: 'linearizable' } }).catch((error: unknown) => {
-    // The request for the VM adds it from the catalogue, or names the way out.
-    const isOpen =
+    // The create request will then add the image from the catalogue, or fail with advice.
+    const isUnknown =
       error instanceof N3xError && (error.code === ERROR_CODES.notFound || error.code === ERROR_CODES.invalid);
-    if (!isOpen) throw error;
+    if (!isUnknown) throw error;
     return undefined;
   });
 }

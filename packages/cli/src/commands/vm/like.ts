@@ -1,4 +1,4 @@
-/** `vm create --like`: the settings of another VM or set, without its data. */
+/** `vm create --like`: copies the settings of another VM or set, but not its data. */
 
 import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -18,7 +18,10 @@ import { findEither } from '../../verbs/vm-or-set.ts';
 
 type Spec = VmView['spec'];
 
-/** The spec without what only one VM can have, and a few words for each such setting. */
+/**
+ * Removes the settings that only one VM can have, such as fixed addresses. Returns the remaining spec, and a short
+ * description of each removed setting.
+ */
 function sharedPart(of: Spec): { readonly spec: Spec; readonly leftOut: readonly string[] } {
   const { source } = of;
   if (source.kind === 'inline') return clonedSpec({ ...of, source });
@@ -31,7 +34,10 @@ function sharedPart(of: Spec): { readonly spec: Spec; readonly leftOut: readonly
   };
 }
 
-/** Rules about the members of the old set would not keep the new members apart. */
+/**
+ * Rewrites the placement rules that refer to the source set `from`, so that they refer to `name`. Otherwise they would
+ * not keep the new members apart.
+ */
 function withOwnRules(spec: Spec, from: string | undefined, name: string): Spec {
   if (from === undefined) return spec;
   const before = `${SET_LABEL}=${localName(from)}`;
@@ -40,7 +46,10 @@ function withOwnRules(spec: Spec, from: string | undefined, name: string): Spec 
   return { ...spec, placement: placementSchema.parse(renamed) };
 }
 
-/** Unlike an update, a copy can gain or lose its disk. It gets the volumes that its own machine needs from the cluster. */
+/**
+ * Applies the flags that add or remove the copy's disk, which an update cannot do. Also drops the source's UEFI and TPM
+ * volumes: the cluster adds those that the copy needs. Returns the spec and the flags that remain to be applied.
+ */
 function withOwnDisks(spec: Spec, flags: VmCreateFlags): [Spec, VmCreateFlags] {
   const { source } = spec;
   if (source.kind !== 'inline') return [spec, flags];
@@ -56,7 +65,10 @@ function withOwnDisks(spec: Spec, flags: VmCreateFlags): [Spec, VmCreateFlags] {
   return [having([{ name, sizeMib, ...kind }, ...volumes]), flags];
 }
 
-/** The request for VM `name`, and the limits of a set. Flags change the copy as in `vm update`. Throws `UsageError`. */
+/**
+ * Builds the create request for VM `name` as a copy of `like`. If `like` is a set, also returns its `--max-unavailable`
+ * and `--on-failure`. Flags change the copy as in `vm update`. Throws `UsageError`.
+ */
 export async function requestLike(
   context: Context,
   name: string,
@@ -69,8 +81,8 @@ export async function requestLike(
     throw new UsageError('--like cannot go with from= in --volume: use --no-start, and then `n3xctl volume attach`');
   const found = await findEither(context, other, context.requestDeadline()).catch((error) => {
     if (!(error instanceof N3xError) || error.code !== ERROR_CODES.notFound) throw error;
-    const wayOut = 'see `n3xctl vm list` and `vm sets`, and write PROJECT.NAME for another project';
-    throw new N3xError(error.code, `--like: there is no VM or set ${other}: ${wayOut}`);
+    const advice = 'see `n3xctl vm list` and `vm sets`, and write PROJECT.NAME for another project';
+    throw new N3xError(error.code, `--like: there is no VM or set ${other}: ${advice}`);
   });
   const { spec, leftOut } = sharedPart('vm' in found ? found.vm.spec : found.set.template);
   if (flags.image !== undefined && (spec.source.kind === 'flake' || spec.source.boot === undefined))

@@ -1,3 +1,4 @@
+/** `vm logs`: prints or follows a VM's console log or build log. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { Context } from '../../invocation/context.ts';
 import { pause } from '../../sdk/client/deadline.ts';
@@ -16,7 +17,10 @@ export interface LogsOptions {
   readonly build?: true;
 }
 
-/** `vm logs NAME`. Output is the log itself, byte for byte, whatever `-o` says; on a terminal only text and colours of it. */
+/**
+ * `vm logs NAME`. Prints the log byte for byte, whatever `-o` says. On a terminal, only text and colours are let
+ * through.
+ */
 export async function logs(context: Context, [name = '']: readonly string[], options: LogsOptions): Promise<void> {
   const lines = parseWholeNumber('--lines', options.lines, 0, LINES_MAX);
   const kind = options.build === true ? 'build' : 'console';
@@ -35,14 +39,14 @@ function isGone({ code, details }: N3xError): boolean {
   return code === ERROR_CODES.notFound && details?.kind === 'vm' && details.phase === undefined;
 }
 
-/** The log of a VM, which continues on another host when the VM moves. */
+/** Prints a VM's log. When following, it reconnects after an outage, and continues on the new host if the VM moves. */
 class VmLog {
   readonly #reader: LogReader;
   readonly #name: string;
   readonly #kind: string;
-  /** Lines to begin with when the log is opened next. */
+  /** The number of past lines to request when the log is next opened. */
   #lines: number;
-  /** Whether the VM was seen. After that, its deletion and a lost connection are no errors. */
+  /** Whether the VM is known to have existed. From then on, its deletion and a lost connection are not errors. */
   #isKnown = false;
   #isWaiting = false;
 
@@ -90,18 +94,21 @@ class VmLog {
     }
   }
 
-  /** The VM has no host, or is not on its host yet. */
+  /** Notes that the VM has no host or is not on its host yet, and prepares to read its next log from the start. */
   #expectNewHost(error: N3xError): void {
     if (!this.#isWaiting) this.#note(`waiting: ${error.message}`);
     this.#isWaiting = true;
-    // On its next host the VM gets a new log, and nothing of that was printed yet.
+    // On its next host the VM gets a new log, none of which has been printed.
     this.#lines = LINES_MAX;
     this.#isKnown = true;
   }
 
-  /** Throws `error` if another attempt is pointless. */
+  /**
+   * Reports an outage so that the caller can retry. Rethrows `error` if it is not transient, or the outage has lasted
+   * too long.
+   */
   #tolerate(error: unknown): void {
-    // A laptop loses its network now and then.
+    // Retry a remote connection even if it cannot be opened: a laptop loses its network now and then.
     const mayReturn = this.#isKnown && this.#reader.context.client.via !== 'socket';
     const isBroken = error instanceof ConnectionError && (error.connected || mayReturn);
     const isTransient = error instanceof N3xError && this.#isKnown && TRANSIENT.has(error.code);

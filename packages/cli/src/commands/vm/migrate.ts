@@ -1,4 +1,4 @@
-/** The verb that moves one VM. */
+/** `vm migrate`: moves one VM to another host. */
 
 import { parseSizeMib } from '@n3x/core/model/quantity';
 import type { Context } from '../../invocation/context.ts';
@@ -25,7 +25,7 @@ function parseBandwidth(text: string): number {
 async function cancel(context: Context, name: string, waits: boolean): Promise<void> {
   const deadlines = waitDeadlines(context, waits);
   const answer = await context.call('cancelMigration', { deadline: deadlines.request, params: { name } });
-  // It may have stopped already, and is then started where it was.
+  // The guest may already have stopped for the move. It is then started again on its old host.
   const vm =
     waits && answer.vm.power === 'running'
       ? await waitForVm(context, { goal: 'running', vm: answer.vm, deadline: deadlines.whole })
@@ -34,7 +34,7 @@ async function cancel(context: Context, name: string, waits: boolean): Promise<v
   await context.show({ ...answer, vm }, { names: [name], text: () => vmLine(vm, done) });
 }
 
-/** `vm migrate NAME [--to HOST] [--wait]`, or `--cancel` to take it back. */
+/** `vm migrate NAME [--to HOST] [--wait]`, or `--cancel` to cancel a move. */
 export async function migrate(context: Context, [name = '']: readonly string[], options: Options): Promise<void> {
   context.refuseStale();
   if (options.cancel === true) return await cancel(context, name, options.wait === true);

@@ -1,6 +1,6 @@
 import type { Context } from '../../invocation/context.ts';
 import { vmLine } from '../../output/vm-text.ts';
-import { bootedIf } from '../../wait/vm-wait.ts';
+import { waitForBootIf } from '../../wait/vm-wait.ts';
 
 /** `vm place NAME --host HOST`. */
 export async function place(
@@ -10,7 +10,7 @@ export async function place(
 ): Promise<void> {
   context.refuseStale();
   const answer = await context.call('placeVm', { params: { name }, body: { host: options.host } });
-  const vm = await bootedIf(context, options.wait, answer.vm);
+  const vm = await waitForBootIf(context, options.wait, answer.vm);
   const text = () => vmLine(vm, answer.changed ? 'placed' : 'unchanged');
   await context.show({ ...answer, vm }, { names: [name], text });
 }

@@ -1,4 +1,4 @@
-/** The verbs that change whether VMs run. */
+/** `vm start`, `stop`, `restart` and `reset`. */
 import type { RouteResult } from '@n3x/core/api/routes';
 import type { Context } from '../../invocation/context.ts';
 import { setLine } from '../../output/set-text.ts';
@@ -6,7 +6,7 @@ import { vmLine } from '../../output/vm-text.ts';
 import type { Deadline } from '../../sdk/client/deadline.ts';
 import { forEachVm } from '../../verbs/several.ts';
 import { inOrderOf } from '../../verbs/start-order.ts';
-import { either, refuseSet } from '../../verbs/vm-or-set.ts';
+import { refuseSet, tryVmThenSet } from '../../verbs/vm-or-set.ts';
 import { waitForSet } from '../../wait/set-wait.ts';
 import type { VmGoal } from '../../wait/vm-goal.ts';
 import { waitDeadlines, waitForVm } from '../../wait/vm-wait.ts';
@@ -32,7 +32,10 @@ const DONE: Readonly<Record<Power, string>> = {
   reset: 'reset',
 };
 
-/** Changes the VM of this name, or the set where there is no such VM. Only single VMs can be forced. */
+/**
+ * Sends the power request for the VM with this name, or else for the set. Only single VMs can be reset or stopped by
+ * force.
+ */
 async function changeEither(
   context: Context,
   verb: Power,
@@ -51,7 +54,7 @@ async function changeEither(
       throw error;
     }
   }
-  return await either(
+  return await tryVmThenSet(
     () => context.call(`${verb}Vm`, { ...request }),
     () => context.call(`${verb}Set`, { ...request, body: {} }),
   );
@@ -72,7 +75,7 @@ async function change(context: Context, verb: Power, names: readonly string[], o
         const set = waits ? await waitForSet(context, found.set.set, deadlines.whole) : found.set.set;
         return { name, value: { set, changed, index }, text: setLine(set, done) };
       }
-      // Pending changes have become an update, which may roll back.
+      // A start or restart applies pending changes as an update, which may roll back. Wait for its outcome then.
       const isUpdate = verb !== 'stop' && found.vm.vm.revision?.index === index;
       const wait = { goal: isUpdate ? 'updated' : GOALS[verb], vm: found.vm.vm, deadline: deadlines.whole };
       const vm = waits ? await waitForVm(context, wait) : found.vm.vm;

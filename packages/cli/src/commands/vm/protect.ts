@@ -1,4 +1,4 @@
-/** Protects VMs against deletion, and lifts that. */
+/** `vm protect` and `vm unprotect`: switch the protection of VMs against deletion on and off. */
 import type { Context } from '../../invocation/context.ts';
 import { forEachVm } from '../../verbs/several.ts';
 import { refuseSet } from '../../verbs/vm-or-set.ts';

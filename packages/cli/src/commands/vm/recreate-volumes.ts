@@ -1,7 +1,8 @@
+/** `vm recreate-volumes`: gives a VM new volumes, and keeps the old volumes detached. */
 import { agree } from '../../invocation/consent.ts';
 import type { Context } from '../../invocation/context.ts';
 import { vmLine } from '../../output/vm-text.ts';
-import { bootedIf } from '../../wait/vm-wait.ts';
+import { waitForBootIf } from '../../wait/vm-wait.ts';
 import type { ConsentFlags } from '../volume/verbs.ts';
 
 /** Flags of `vm recreate-volumes`. */
@@ -26,12 +27,12 @@ export async function recreate(context: Context, [name = '']: readonly string[],
     body: names === undefined ? {} : { volumes: names },
   });
   context.showNotes(answer);
-  const vm = await bootedIf(context, flags.wait, answer.vm);
-  // Its disks may begin as copies of images.
-  const isOwn = vm.spec.source.kind === 'inline' && vm.spec.source.boot !== undefined;
+  const vm = await waitForBootIf(context, flags.wait, answer.vm);
+  // The new disks of an image-based VM may start as copies of images, so the message does not call them empty.
+  const isImageBased = vm.spec.source.kind === 'inline' && vm.spec.source.boot !== undefined;
   const only = names === undefined ? '' : `, only for ${names.join(', ')}`;
   const done = answer.changed
-    ? isOwn
+    ? isImageBased
       ? `gets new volumes${only}`
       : `starts over with empty volumes${only}`
     : 'unchanged';

@@ -1,4 +1,4 @@
-/** The verbs of sets of VMs alone. */
+/** The verbs that apply only to sets: `vm sets list` and `vm scale`. */
 import type { SetView } from '@n3x/core/api/set-routes';
 import { firstFew } from '@n3x/core/base/first-few';
 import { agree } from '../../invocation/consent.ts';
@@ -24,7 +24,7 @@ export async function sets(context: Context): Promise<void> {
   await showList(context, answer, { name: ({ name }) => name, table: setTable });
 }
 
-/** The VMs that go when a set has this many, with their disks, in words. Undefined when no data goes. */
+/** Describes the VMs and volumes that scaling the set to `replicas` deletes. Undefined if no data is lost. */
 function lossOf(set: SetView, replicas: number): string | undefined {
   const names = set.members.filter(({ ordinal, deleting }) => ordinal >= replicas && !deleting).map(({ name }) => name);
   const disks = deletedVolumesText({ set });
@@ -47,7 +47,7 @@ export async function scale(
   const answer = await context.client.call('scaleSet', {
     deadline: deadlines.request,
     params: { name },
-    // The answer of the user holds only for the set as it was shown.
+    // The user's consent applies only to the set as it was shown.
     body: { replicas, ...(before === undefined ? {} : { ifGeneration: before.generation }) },
   });
   context.showNotes(answer);

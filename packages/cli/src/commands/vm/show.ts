@@ -1,3 +1,4 @@
+/** `vm show`: shows the details of a VM or set. */
 import type { GuestReport } from '@n3x/core/api/guest-routes';
 import type { VmView } from '@n3x/core/api/schemas';
 import type { SetView } from '@n3x/core/api/set-routes';
@@ -16,7 +17,10 @@ async function showSet(context: Context, set: SetView, mark?: StaleMark): Promis
   await context.show({ ...set, ...mark }, { names: [set.name], text, ...(mark === undefined ? {} : { mark }) });
 }
 
-/** A host that does not answer must not hide what the cluster knows about its VM. */
+/**
+ * Fetches the guest's report about itself. An API error becomes part of the report, so that an unreachable host does
+ * not hide what the cluster knows about the VM.
+ */
 async function askGuest(context: Context, vm: VmView, deadline: Deadline): Promise<GuestReport | null> {
   if (context.quiet || !mayAnswer(vm)) return null;
   try {
@@ -27,7 +31,10 @@ async function askGuest(context: Context, vm: VmView, deadline: Deadline): Promi
   }
 }
 
-/** The lines about pending changes need the code of all flags, which most VMs do without. */
+/**
+ * Adds `waiting`, the lines that describe the VM's pending changes. Their module is loaded lazily, because it needs the
+ * code of all flags, and most VMs have no pending changes.
+ */
 async function withWaiting<T extends VmView>(vm: T): Promise<T & { waiting?: string[] }> {
   if (vm.pending === undefined) return vm;
   return { ...vm, waiting: (await import('../../sdk/requests/pending.ts')).pendingLines(vm) };

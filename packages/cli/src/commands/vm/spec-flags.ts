@@ -1,4 +1,4 @@
-/** Gives a verb the flags of a VM. */
+/** Adds the flags that describe a VM's spec to `vm create` and `vm update`. */
 import { type Command, Option } from 'commander';
 import { EDITABLE_LISTS, type EditableList } from '../../sdk/requests/list-edits.ts';
 import { VM_FLAG_GROUPS, VM_FLAGS } from '../../sdk/requests/vm-flags.ts';
@@ -7,7 +7,10 @@ import { repeated } from '../../verbs/verb.ts';
 
 const INLINE = VM_FLAGS.filter(({ inline }) => inline).map(({ name }) => name);
 
-/** Help shows the pairs of the common lists, and names the others in a sentence. */
+/**
+ * Adds `--add-*` and `--remove-*` for one list. Help lists these pairs only for the common lists, and mentions the
+ * others in a sentence.
+ */
 function addListEdits(command: Command, { flag, noun, row }: EditableList): void {
   const isShown = row.path[0] !== 'placement' && flag !== 'module';
   const value = row.usage.slice(row.long.length);

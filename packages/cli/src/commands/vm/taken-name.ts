@@ -1,4 +1,4 @@
-/** Explains with flags, and not with fields of the API, why `vm create` cannot have a name. */
+/** Explains why `vm create` conflicts with an existing VM of the same name, in terms of flags instead of API fields. */
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { flagOf } from '../../sdk/requests/vm-request.ts';
@@ -10,7 +10,7 @@ interface Difference {
   readonly new: unknown;
 }
 
-/** What n3xd found to differ. Empty for other errors. */
+/** Returns the differing fields that n3xd reported in the error. Empty for other errors. */
 function fieldsOf(error: unknown): readonly Difference[] {
   const fields: unknown = error instanceof N3xError ? error.details?.['fields'] : undefined;
   return Array.isArray(fields) ? fields : [];
@@ -30,7 +30,10 @@ function textOf(fields: readonly Difference[]): string {
   return [...differences.values()].join('; ');
 }
 
-/** n3xd's refusal to create another VM with the name of `vm`, in the user's terms. Other errors stay as they are. */
+/**
+ * Rewords n3xd's refusal to create a different VM with the name of `vm`, in terms of flags. Returns other errors
+ * unchanged.
+ */
 export function nameTaken(error: unknown, vm: VmView): unknown {
   const fields = fieldsOf(error);
   if (!(error instanceof N3xError) || fields.length === 0) return error;

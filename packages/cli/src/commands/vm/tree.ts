@@ -1,4 +1,4 @@
-/** The verbs of VMs and of sets of VMs. */
+/** Declares the `vm` verbs, for VMs and for sets. */
 
 import { type Command, Option } from 'commander';
 import { EXPLAINED_AS_OF } from '../../sdk/requests/choices.ts';

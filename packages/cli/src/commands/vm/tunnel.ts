@@ -6,8 +6,8 @@ import { parsePort } from '../../sdk/requests/network.ts';
 const SSH_PORT = '22';
 
 /**
- * `vm tunnel NAME [PORT]`: standard input and output are a connection to a TCP port of the guest, as ssh wants it of a
- * `ProxyCommand`. The end of the input is passed on; the command ends when the guest does.
+ * `vm tunnel NAME [PORT]`: connects standard input and output to a TCP port of the guest, as ssh expects of a
+ * `ProxyCommand`. The end of the input is forwarded. The command ends when the guest closes the connection.
  */
 export async function tunnel(context: Context, [name = '', port = SSH_PORT]: readonly string[]): Promise<void> {
   const { stdin, stdout, interrupted } = context.terminal;

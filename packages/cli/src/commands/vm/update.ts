@@ -1,4 +1,4 @@
-/** The verbs that change what a VM or a set is. */
+/** `vm update`, `edit` and `revert`: change the spec of a VM, or the template of a set. */
 
 import { isDeepStrictEqual } from 'node:util';
 import type { RouteResult } from '@n3x/core/api/routes';
@@ -10,7 +10,7 @@ import type { Deadline } from '../../sdk/client/deadline.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { namesImages } from '../../sdk/requests/boot.ts';
 import { type SetFlags, setLimits } from '../../sdk/requests/set-limits.ts';
-import { changedSpec, keptFailover, sendKeeping } from '../../sdk/requests/vm-change.ts';
+import { changedSpec, keptFailover, sendWithFailover } from '../../sdk/requests/vm-change.ts';
 import { checkedSpec, type VmFlags } from '../../sdk/requests/vm-request.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { findEither, showSet, showVm } from '../../verbs/vm-or-set.ts';
@@ -24,7 +24,7 @@ export interface VmUpdateOptions extends VmFlags, SetFlags {
   readonly wait?: boolean;
 }
 
-/** Times that a change is made again on what somebody else has changed meanwhile. */
+/** Maximum attempts of an update that conflicts with concurrent changes. */
 const ATTEMPTS = 3;
 
 interface Change {
@@ -32,7 +32,9 @@ interface Change {
   readonly rebuild: boolean;
   readonly waits: boolean;
   readonly flags: SetFlags & Pick<VmUpdateOptions, 'dryRun' | 'atNextStart'>;
-  /** Makes the new spec from the present one, which has the pending changes. It is checked afterwards. */
+  /**
+   * Builds the new spec from the current spec, which includes the pending changes. The result is validated afterwards.
+   */
   readonly make: (before: VmView['spec'], vm?: VmView) => unknown;
   /** Set if `make` only applies flags, and so may be called again. */
   readonly hasFlags?: true;
@@ -59,7 +61,10 @@ async function showDryRun(
   await context.show(answer, { names: [name], text: () => `${head}${lines.join('')}nothing was changed\n` });
 }
 
-/** Whether the flags ask again for the value that is pending. Without `--at-next-start`, the user then wants it now. */
+/**
+ * Whether the flags request a value that is already pending. Without `--at-next-start`, that means the user wants it
+ * applied now.
+ */
 async function repeatsPending({ spec, pending }: VmView, make: Change['make']): Promise<boolean> {
   const valueIn = (of: unknown, field: string) =>
     field.split('.').reduce((part, key) => Reflect.get(Object(part), key), of);
@@ -68,7 +73,7 @@ async function repeatsPending({ spec, pending }: VmView, make: Change['make']): 
     const fields = pending?.fields.filter((field) => !FENCE_FIELDS.includes(field)) ?? [];
     return fields.some((field) => isDeepStrictEqual(valueIn(direct, field), valueIn(pending?.spec, field)));
   } catch (error) {
-    // For example, they remove a port that is only pending.
+    // The flags may not be valid for the running spec, for example if they remove a port that is only pending.
     if (error instanceof UsageError) return false;
     throw error;
   }
@@ -81,7 +86,10 @@ async function whenOf(vm: VmView, { flags, make, hasFlags }: Change): Promise<{ 
   return (await repeatsPending(vm, make)) ? { when: 'now' } : {};
 }
 
-/** A set tests each change on one VM after the other, so it cannot leave that to their next starts. */
+/**
+ * Returns the error for `--at-next-start` on a set. A set tests each change on one VM after another, so it cannot defer
+ * the change to their next starts.
+ */
 function cannotWait(name: string): UsageError {
   return new UsageError(
     `--at-next-start is for single VMs, and the set ${name} restarts its VMs a few at a time: leave it out, or stop the set first`,
@@ -109,14 +117,16 @@ async function send(context: Context, wish: Change, deadline: Deadline) {
     const body = { spec, rebuild, ...(await whenOf(found.vm, wish)), ifGeneration: found.vm.generation };
     return await context.call('updateVm', { ...request, body });
   };
-  return await sendKeeping(asked, kept, ask);
+  return await sendWithFailover(asked, kept, ask);
 }
 
-function isPutOff({ pending }: VmView, { flags }: Change): boolean {
+function isDeferred({ pending }: VmView, { flags }: Change): boolean {
   return flags.atNextStart === true && pending !== undefined;
 }
 
-/** Makes a change, again when somebody else has changed the VM or set meanwhile. */
+/**
+ * Sends the change and shows the result. Tries up to `attempts` times if somebody else changes the VM or set meanwhile.
+ */
 async function change(context: Context, asked: Change, attempts: number): Promise<void> {
   context.refuseStale();
   const deadlines = waitDeadlines(context, asked.waits);
@@ -127,12 +137,12 @@ async function change(context: Context, asked: Change, attempts: number): Promis
       if (asked.flags.dryRun) return await showDryRun(context, asked.name, answer);
       context.warn(answer.notes ?? []);
       return await ('vm' in answer
-        ? showVm(context, answer, until, asked.verb ?? (isPutOff(answer.vm, asked) ? 'putOff' : 'update'))
+        ? showVm(context, answer, until, asked.verb ?? (isDeferred(answer.vm, asked) ? 'putOff' : 'update'))
         : showSet(context, answer, until, 'update'));
     } catch (error) {
-      const overtaken =
+      const isConflict =
         error instanceof N3xError && error.code === ERROR_CODES.conflict && 'ifGeneration' in (error.details ?? {});
-      if (!overtaken || attempt >= attempts) throw error;
+      if (!isConflict || attempt >= attempts) throw error;
     }
   }
 }
@@ -151,7 +161,7 @@ export async function update(context: Context, args: readonly string[], options:
     const { image = '' } = flags;
     const has = present.source.kind === 'inline' && present.source.volumes.some((one) => one.image === image);
     const spec = await checkedSpec(make(present));
-    // The update would be refused after the upload.
+    // Refuse now, because the update would be refused after the upload.
     if (files.has(image) && !has)
       throw new UsageError(
         '--image: an update sends no new disk: run `n3xctl image create NAME FILE`, and give that name',
@@ -166,7 +176,7 @@ export async function update(context: Context, args: readonly string[], options:
   );
 }
 
-/** `vm edit NAME`: once, since a text that somebody wrote must not be put over a change that they have not seen. */
+/** `vm edit NAME`. It never retries, because the edited spec must not overwrite a change that the user has not seen. */
 export async function edit(
   context: Context,
   [name = '']: readonly string[],

@@ -1,10 +1,11 @@
+/** `volume adopt`: turns disk images and shares that a VM declares itself into volumes that n3x manages. */
 import type { VmView } from '@n3x/core/api/schemas';
 import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { parseSize } from '../../sdk/requests/volume.ts';
 import { formatMemory } from '../../sdk/texts/memory.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { TRANSFER_TIMEOUT_MS, waitForTransfer } from '../../wait/transfer-wait.ts';
-import { bootedIf } from '../../wait/vm-wait.ts';
+import { waitForBootIf } from '../../wait/vm-wait.ts';
 
 /** Flags of `volume adopt`. */
 export interface AdoptFlags {
@@ -46,7 +47,7 @@ export async function adopt(
   context.showNotes(answer);
   const isUnderWay = answer.changed || answer.vm.volumeTransfer !== undefined;
   const waits = isUnderWay && flags.wait !== false;
-  const vm = waits ? await bootedIf(context, true, await waitForTransfer(context, name, deadline)) : answer.vm;
+  const vm = waits ? await waitForBootIf(context, true, await waitForTransfer(context, name, deadline)) : answer.vm;
   const text = () => (isUnderWay ? adoptedText(vm) : `vm ${name}: unchanged\n`);
   await context.show({ ...answer, vm }, { names: [name], text });
 }

@@ -5,7 +5,7 @@ import { parseMountPoint } from '../../sdk/requests/volume.ts';
 
 type Changed = RouteResult<'attachVolume'>;
 
-/** Shows what came of it; `done` says of the volume what has changed. */
+/** Prints the result of a change to a volume. `done` describes the change. */
 export async function show(context: Context, ref: string, answer: Changed, done: string): Promise<void> {
   const uid = answer.volume?.uid ?? ref;
   const text = () => `volume ${uid}: ${answer.changed ? done : 'unchanged'}\n`;

@@ -22,7 +22,10 @@ export interface CreateFlags {
   readonly wait?: boolean;
 }
 
-/** Waits until the host of a running VM has done all that it can without a restart. */
+/**
+ * Waits until the host of a running VM has added the volume, as far as it can without restarting the guest. Rejects if
+ * that fails.
+ */
 function waitForDisk(context: Context, name: string, uid: string, deadline: Deadline): Promise<true> {
   const hint = `n3xctl vm show ${name}`;
   const check = async (): Promise<true | undefined> => {
@@ -41,7 +44,7 @@ function waitForDisk(context: Context, name: string, uid: string, deadline: Dead
   return pollWithProgress(context, deadline, () => ({ what: `volume ${uid} of vm ${name}`, show: hint }), check);
 }
 
-async function createAlone(
+async function createDetached(
   context: Context,
   asked: RouteBodyInput<'createVolume'>,
   { host, wait }: CreateFlags,
@@ -80,7 +83,7 @@ export async function create(context: Context, args: readonly string[], flags: C
   }
   if (sizeMib === undefined) throw new UsageError(`volume create: ${asked.name} needs a size`);
   const body = { ...asked, sizeMib };
-  if (name === undefined) return await createAlone(context, body, flags);
+  if (name === undefined) return await createDetached(context, body, flags);
   if (flags.host !== undefined)
     throw new UsageError(`volume create: a volume of ${name} is on its host: leave out --host`);
   const { request: deadline, whole } = waitDeadlines(context, flags.wait === true);
@@ -88,7 +91,7 @@ export async function create(context: Context, args: readonly string[], flags: C
   let { volume } = answer;
   context.warn([...smallDiskNotes(body).map(({ message }) => message), ...(answer.notes ?? [])]);
   context.showNotes(answer.ended ?? {});
-  // Only a running VM has notes.
+  // The answer has notes only if the VM is running, and only then is there anything to wait for.
   if (flags.wait && answer.notes && volume) {
     await waitForDisk(context, name, volume.uid, whole);
     volume = await context.call('getVolume', { params: { ref: volume.uid } });

@@ -1,4 +1,7 @@
-/** The verbs that move a volume, and the second image of a mirror. */
+/**
+ * `volume move` moves a volume to another pool or host. `volume replace-peer` moves the second image of a mirror to
+ * another host.
+ */
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import type { Context } from '../../invocation/context.ts';
@@ -22,7 +25,7 @@ async function show(context: Context, answer: RouteResult<'moveVolume'>, ref: st
   await context.show({ ...answer }, { names: [uid], text: () => `volume ${uid}: ${done}\n` });
 }
 
-/** `volume move VOLUME --pool POOL|--to HOST [--wait|--dry-run]`, or `--cancel` to take it back. */
+/** `volume move VOLUME --pool POOL|--to HOST [--wait|--dry-run]`, or `--cancel` to cancel a move. */
 export async function move(context: Context, [ref = '']: readonly string[], flags: MoveFlags): Promise<void> {
   context.refuseStale();
   if (flags.cancel === true) {

@@ -19,7 +19,7 @@ interface Flags extends ConsentFlags {
   readonly wait?: boolean;
 }
 
-function line(volume: VolumeView): string {
+function volumeLine(volume: VolumeView): string {
   const { uid, name, formerVm, host, replaced, snapshots } = volume;
   const what =
     replaced === undefined
@@ -33,7 +33,7 @@ async function findReplaced(context: Context, vm: string | undefined, { host }: 
   const query = { consistency: 'linearizable' } as const;
   const { items } = await context.call('listVolumes', { query });
   const project = vm === undefined ? context.chosenProject : undefined;
-  // A typo must not look like a cluster without such volumes.
+  // Look up the VM or host if no volume matches it, so that a typo gives an error instead of an empty result.
   if (vm !== undefined && !items.some((one) => (one.vm ?? one.formerVm) === vm))
     await context.call('getVm', { params: { name: vm }, query });
   if (host !== undefined && !items.some((one) => one.host === host))
@@ -53,11 +53,14 @@ async function findReplaced(context: Context, vm: string | undefined, { host }: 
   return replaced.filter((one) => !isNeeded(one));
 }
 
-/** A volume that cannot be deleted, such as one of a protected VM, does not keep the others. */
+/**
+ * `volume prune [VM]`. If a volume cannot be deleted, for example because its VM is protected, the others are still
+ * deleted.
+ */
 export async function prune(context: Context, [vm]: readonly string[], flags: Flags): Promise<void> {
   context.refuseStale();
   const volumes = await findReplaced(context, vm, flags);
-  const list = volumes.map(line).join('');
+  const list = volumes.map(volumeLine).join('');
   if (flags.dryRun || volumes.length === 0) {
     const names = volumes.map(({ uid }) => uid);
     const value = flags.dryRun ? { wouldDelete: names } : { deleted: names };

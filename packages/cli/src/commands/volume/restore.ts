@@ -6,9 +6,9 @@ import type { Context } from '../../invocation/context.ts';
 import { clockText, replacedNotes } from '../../output/replica-text.ts';
 import { vmLine } from '../../output/vm-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
-import { findEither, isSet } from '../../verbs/vm-or-set.ts';
+import { findEither, notAVmError } from '../../verbs/vm-or-set.ts';
 import { waitForNewVolumes } from '../../wait/restore-wait.ts';
-import { bootedIf, waitDeadlines } from '../../wait/vm-wait.ts';
+import { waitDeadlines, waitForBootIf } from '../../wait/vm-wait.ts';
 import { waitForVolumeWork } from '../../wait/volume-wait.ts';
 import { findSnapshot } from './snapshots.ts';
 
@@ -22,7 +22,10 @@ function fromText({ name, atMs }: SnapshotView): string {
   return `from snapshot ${name} of ${clockText(atMs, Date.now())}`;
 }
 
-/** The uid of the volume that has the snapshot today. */
+/**
+ * Returns the uid of the volume that the snapshot now belongs to, which may have replaced the original volume. Throws
+ * `UsageError` unless the snapshot covers exactly one volume.
+ */
 async function onlyVolume(context: Context, { name, vm, volumes }: SnapshotView): Promise<string> {
   const [only, ...others] = volumes;
   if (only === undefined || others.length > 0) {
@@ -35,7 +38,10 @@ async function onlyVolume(context: Context, { name, vm, volumes }: SnapshotView)
   return items.find(({ uid, line }) => (line ?? uid) === only.line)?.uid ?? only.uid;
 }
 
-/** An earlier n3xd knows no `restart`. It restores a stopped VM, and says how to stop any other. */
+/**
+ * Sends a restore with `restart`, which lets n3xd stop a running VM. An older n3xd rejects that field, so the request
+ * is then repeated without it. That n3xd restores a stopped VM, and tells the user how to stop a running one.
+ */
 async function stoppingIfNeeded<T>(send: (restart: { restart?: true }) => Promise<T>): Promise<T> {
   try {
     return await send({ restart: true });
@@ -84,7 +90,7 @@ export interface RestoreVmFlags {
 /** `vm rollback VM --with-data`. It waits for the volumes, and with `--wait` for a guest that starts again. */
 export async function restoreVm(context: Context, name: string, flags: RestoreVmFlags, waits = true): Promise<void> {
   const deadlines = waitDeadlines(context, waits);
-  if ('set' in (await findEither(context, name, deadlines.request))) throw isSet(name);
+  if ('set' in (await findEither(context, name, deadlines.request))) throw notAVmError(name);
   const body = {
     withBuild: flags.keepBuild !== true,
     ...(flags.snapshot === undefined ? {} : { snapshot: flags.snapshot }),
@@ -99,7 +105,7 @@ export async function restoreVm(context: Context, name: string, flags: RestoreVm
   const answer = { ...first, ...done };
   for (const { uid } of answer.vm.volumes ?? []) await waitForVolumeWork(context, 'restoring', uid, deadlines.whole);
   const restored = await context.call('getVm', { deadline: deadlines.whole, params: { name } });
-  const vm = await bootedIf(context, flags.wait, restored);
+  const vm = await waitForBootIf(context, flags.wait, restored);
   const text = () => vmLine(vm, `restored ${fromText(answer.snapshot)}`);
   await context.show({ ...answer, vm }, { names: [name], text });
   for (const note of replacedNotes(answer.replaced, Date.now())) context.tell(note);

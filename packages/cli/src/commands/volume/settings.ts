@@ -1,4 +1,7 @@
-/** The verbs that change the size and the protection of a volume, and show what its pool can do. */
+/**
+ * `volume grow`, `volume set` and `volume pool list`: change a volume's size, replicas, snapshots and backups, and list
+ * the pools.
+ */
 import type { HostUsage } from '@n3x/core/api/usage-routes';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { N3xError } from '@n3x/core/base/errors';
@@ -60,7 +63,10 @@ export async function set(
   });
 }
 
-/** The hosts with the real space in their pools. An older n3xd cannot tell, and the list is useful without it. */
+/**
+ * Fetches the hosts' usage, with the measured space in their pools. Returns nothing if that fails, as it does with an
+ * older n3xd, because the list is useful without it.
+ */
 async function measuredHosts(context: Context, host: string | undefined): Promise<HostUsage[]> {
   const query = { pools: true, waitMs: POOL_WAIT_MS, ...(host === undefined ? {} : { host }) };
   try {
@@ -82,18 +88,21 @@ async function poolsOfHosts(context: Context, name: string | undefined): Promise
   const hosts = name === undefined ? answer.items : [await context.call('getHost', { ...read, params: { name } })];
   const measured = context.quiet ? [] : await measuredHosts(context, name);
   const items = hosts.flatMap((host) => {
-    const rooms = measured.find((one) => one.name === host.name)?.pools;
+    const usages = measured.find((one) => one.name === host.name)?.pools;
     return host.pools.map((pool) => {
-      // A file system that has shut down still tells its last figures.
-      const room = pool.failure === undefined ? rooms?.find(({ name }) => name === pool.name) : undefined;
-      const freeBytes = room?.freeBytes ?? null;
+      // Ignore the usage of a failed pool: a file system that has shut down still reports its last values.
+      const usage = pool.failure === undefined ? usages?.find(({ name }) => name === pool.name) : undefined;
+      const freeBytes = usage?.freeBytes ?? null;
       return { host: host.name, ...pool, freeBytes };
     });
   });
   return { ...answer, items };
 }
 
-/** The pools without their space, for a user who may not see hosts. */
+/**
+ * Lists the pools without their space, for a user who may not see hosts. Rethrows `refusal` if n3xd is too old for
+ * that.
+ */
 async function offeredPools(context: Context, name: string | undefined, refusal: N3xError): Promise<Pools> {
   const answer = await context.call('listPools', { query: context.consistency }).catch((error: unknown) => {
     // An older n3xd lacks the route.

@@ -1,4 +1,4 @@
-/** The verbs of snapshots. */
+/** Declares the `volume snapshot` verbs. */
 import type { Command } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { EARLIER_FORMS } from '../../verbs/help.ts';
@@ -7,9 +7,9 @@ import { verbsOf, YES } from '../../verbs/verb.ts';
 /** The argument that names a volume. */
 export const VOLUME = ['<volume>', 'VM/NAME, VM-NAME, the uid of the volume, or its name if it is unique'] as const;
 
-/** The work of the verbs that take a snapshot. */
+/** The `work` of the verbs that take a snapshot: what they wait for. */
 export const SNAPSHOT_TAKEN = { until: 'the host has taken the snapshot', waits: true } as const;
-/** Their flag for a consistent snapshot. */
+/** The flag that asks for a consistent snapshot. */
 export const QUIESCE = ['--quiesce', 'ask the guest to flush and freeze its file systems first'] as const;
 
 function withSnapshot(command: Command): Command {

@@ -91,7 +91,10 @@ export async function list(context: Context, [volume]: readonly string[], flags:
   });
 }
 
-/** The snapshot that the arguments `[VOLUME] SNAPSHOT` name, and that volume as the API takes it. */
+/**
+ * Fetches the snapshot that the arguments `[VOLUME] SNAPSHOT` name. Also returns the API's reference to the volume, if
+ * one was given.
+ */
 export async function findSnapshot(
   context: Context,
   [first = '', second]: readonly string[],

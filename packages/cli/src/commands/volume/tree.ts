@@ -1,4 +1,4 @@
-/** The verbs of volumes. */
+/** Declares the `volume` verbs. */
 import { type Command, Option } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { type AddVerb, verbsOf, YES } from '../../verbs/verb.ts';

@@ -1,4 +1,4 @@
-/** The small verbs of volumes. */
+/** `volume list`, `volume show` and `volume delete`. */
 
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { agree } from '../../invocation/consent.ts';
@@ -49,12 +49,15 @@ export async function show(context: Context, [ref = '']: readonly string[]): Pro
   await context.show(volume, { names: [volume.uid], text: () => volumeDetails(volume, context.paint, Date.now()) });
 }
 
-/** Flags of what cannot be taken back. */
+/** The `--yes` flag of irreversible verbs. */
 export interface ConsentFlags {
   readonly yes?: true;
 }
 
-/** An older n3xd has not recorded the source of a volume, so a volume without a writer need not be empty. */
+/**
+ * Describes where a volume's data came from, for the confirmation prompt. An older n3xd did not record a volume's
+ * source, so a volume that no VM has written to may still hold data.
+ */
 function historyText(volume: VolumeView): string {
   if (volume.replaced !== undefined) return `It is the only copy of ${replacedText(volume.replaced, Date.now())}`;
   const source = sourceText(volume);

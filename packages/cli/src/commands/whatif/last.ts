@@ -1,4 +1,7 @@
-/** `whatif last [HOST]`: the events that compare a real failure with its forecast. */
+/**
+ * `whatif last [HOST]`: shows how the last real failure of a host compared with its forecast. It reads that from the
+ * events.
+ */
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
@@ -6,12 +9,12 @@ import { renderTable } from '../../output/table.ts';
 import { formatAge, formatTime } from '../../sdk/texts/age.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 
-/** All events that a cluster keeps. */
-const EVENTS = 4096;
+/** The number of events that a cluster keeps. */
+const EVENTS_MAX = 4096;
 
 /** `whatif last [HOST]`. */
 export async function last(context: Context, [name]: readonly string[]): Promise<void> {
-  const query = { ...context.consistency, limit: EVENTS };
+  const query = { ...context.consistency, limit: EVENTS_MAX };
   const list = await context.call('listEvents', { query });
   const notes = list.items
     .filter(({ reason }) => reason === 'ForecastHeld' || reason === 'ForecastMissed')

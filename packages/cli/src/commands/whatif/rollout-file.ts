@@ -1,14 +1,16 @@
-/** A rollout in a file. */
+/** Reads and validates the rollout request for `whatif rollout`. */
 import { rolloutCreateRequestSchema } from '@n3x/core/api/rollout-routes';
 import type { RouteBody } from '@n3x/core/api/routes';
 import { describeIssues, issueLine } from '@n3x/core/model/issues';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { readInput } from '../../terminal/text-input.ts';
-import { documentsIn, type Found } from '../collection/documents.ts';
+import { documentsIn, type ParsedObject } from '../collection/documents.ts';
 
-/** The request with its defaults. Throws `UsageError` with the place of the first problem. */
-export function checkedRollout({ value, place }: Found): RouteBody<'createRollout'> {
+/**
+ * Validates a rollout request, and fills in its defaults. Throws `UsageError` with the location of the first problem.
+ */
+export function checkedRollout({ value, place }: ParsedObject): RouteBody<'createRollout'> {
   const { data, error } = rolloutCreateRequestSchema.safeParse(value);
   if (error !== undefined) {
     const first = describeIssues(error, rolloutCreateRequestSchema, value).slice(0, 1);

@@ -1,4 +1,7 @@
-/** Asks n3x-sim, in a separate process. The state goes through a pipe, and never into a file. */
+/**
+ * Runs n3x-sim in a separate process to answer a `whatif` question. The cluster's state is passed through a pipe, and
+ * never written to a file.
+ */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -53,7 +56,10 @@ function run({ env, interrupted }: Terminal, input: Buffer, timeMs: number): Pro
   });
 }
 
-/** The simulator's reply about the present state. `code` says that a permission or a quorum is missing for it. */
+/**
+ * Runs the simulator on the cluster's current state, and returns its reply. `code` is set if a missing permission or
+ * quorum prevented that.
+ */
 export async function simulate(
   context: Context,
   request: Omit<WhatifRequest, 'leader'>,

@@ -1,4 +1,4 @@
-/** The questions of `whatif`. */
+/** Declares the `whatif` verbs. */
 import { Argument, type Command, Option } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { repeated, verbsOf } from '../../verbs/verb.ts';

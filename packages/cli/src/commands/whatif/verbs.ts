@@ -1,4 +1,4 @@
-/** The questions of `whatif`. None of them changes anything. */
+/** Implements the `whatif` verbs that forecast the effect of a failure or a change. None of them changes anything. */
 import type { HostEvent } from '@n3x/core/api/forecast-routes';
 import { type Question, RUNS_MAX, type Shaped, type WhatifAnswer, type WhatifRequest } from '@n3x/core/api/whatif';
 import { N3xError } from '@n3x/core/base/errors';
@@ -12,7 +12,7 @@ import { parseDuration } from '../../sdk/requests/duration.ts';
 import { parseWholeNumber } from '../../sdk/requests/number.ts';
 import { type RolloutFlags, rolloutRequest } from '../../sdk/requests/rollout-request.ts';
 import { setLimits } from '../../sdk/requests/set-limits.ts';
-import { changedSpec, keptFailover, sendKeeping } from '../../sdk/requests/vm-change.ts';
+import { changedSpec, keptFailover, sendWithFailover } from '../../sdk/requests/vm-change.ts';
 import { checkedSpec } from '../../sdk/requests/vm-request.ts';
 import { findEither } from '../../verbs/vm-or-set.ts';
 import { notASet, type VmUpdateOptions } from '../vm/update.ts';
@@ -44,7 +44,10 @@ function limitsOf(runs = '50', time = '10s', shape?: readonly string[]): Limits 
   return { runs: parseWholeNumber('--runs', runs, 1, RUNS_MAX), timeMs, ...(shape && { shapes: shape.map(shapedOf) }) };
 }
 
-/** Throws if there is no such host, with the nearest name. */
+/**
+ * Throws if the host does not exist, with an error that suggests the nearest name. Prints a note if it is already
+ * unreachable.
+ */
 async function checkHost(context: Context, name: string): Promise<void> {
   const { reachable } = await context.call('getHost', { params: { name }, query: context.consistency });
   if (!reachable) context.tell(`host ${name} is already unreachable: "n3xctl whatif last" shows what happened`);
@@ -76,7 +79,10 @@ async function fromScheduler(context: Context, name: string, event: HostEvent): 
   };
 }
 
-/** The simulator's answer. Without one, the scheduler answers questions about hosts. */
+/**
+ * Asks the simulator. If it cannot answer, falls back to the scheduler's forecast for a host that dies or drains, and
+ * otherwise throws.
+ */
 async function ask(context: Context, question: Question, limits: Limits): Promise<WhatifAnswer & { note?: string }> {
   const shaped = [...(limits.shapes ?? []), ...(question.type === 'shaped' ? [question] : [])].map((one) => one.host);
   for (const [at, name] of shaped.entries()) {
@@ -88,7 +94,7 @@ async function ask(context: Context, question: Question, limits: Limits): Promis
   if ('refused' in reply)
     throw new N3xError(reply.refused.code, `the cluster would refuse this: ${reply.refused.message}`);
   const note = `the simulator cannot answer: ${reply.unable}`;
-  // The scheduler knows no links.
+  // The scheduler does not model link profiles.
   if (!('host' in question) || question.type === 'shaped' || shaped.length > 0)
     throw reply.code === undefined ? new Error(note) : new N3xError(reply.code, note);
   context.warn([note]);
@@ -137,10 +143,10 @@ export async function vm(context: Context, args: readonly string[], flags: Flags
   const present = 'vm' in found ? found.vm.spec : found.set.template;
   const asked = await checkedSpec(await changedSpec(present, name, changes, context.pathBase));
   const kept = 'vm' in found && found.vm.assignment === null ? {} : await keptFailover(present, asked);
-  // Without --no-ssh, its option is true.
+  // `ssh` is true unless `--no-ssh` is given, so it does not count as a change.
   const isBare = Object.entries(changes).every(([flag, value]) => flag === 'ssh' && value === true);
   const rebuild = changes.rebuild === true || isBare;
-  const answer = await sendKeeping(asked, kept, (spec) =>
+  const answer = await sendWithFailover(asked, kept, (spec) =>
     ask(context, { type: 'updates', name, spec, rebuild, limits: ofSet }, limits),
   );
   await show(context, `${name} updates`, answer, check);

@@ -9,8 +9,8 @@ const BY_STATUS: Readonly<Record<number, ErrorCode>> = {
   403: ERROR_CODES.forbidden,
   429: ERROR_CODES.overloaded,
 };
-/** What a proxy answers while n3xd is away. */
-const OF_GATEWAYS = [502, 503, 504];
+/** The HTTP statuses with which a proxy answers when it cannot reach n3xd. */
+const GATEWAY_STATUSES = [502, 503, 504];
 
 /** Whether a JSON value is an object. */
 export function isRecord(value: unknown): value is Record<string, unknown> {
@@ -34,7 +34,7 @@ export async function answerError(answer: HttpAnswer): Promise<N3xError> {
     return new N3xError(code, error.message, isRecord(error.details) ? { details: error.details } : {});
   }
   const isRemote = from.startsWith('https:');
-  if (isRemote && OF_GATEWAYS.includes(status)) {
+  if (isRemote && GATEWAY_STATUSES.includes(status)) {
     throw new GatewayError(`the proxy at ${from} cannot reach n3xd: HTTP status ${status}`, { connected: true });
   }
   const who = isRemote ? from : 'n3xd';

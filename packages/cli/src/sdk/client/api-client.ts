@@ -1,6 +1,6 @@
 /**
- * The client of the API: calls that survive the loss of a host. A call goes to the first host that answers
- * and moves on to the next; a change carries one request id through all its attempts, so it takes effect once.
+ * The API client. A call tries the hosts in turn until one answers, so it survives the loss of a host. A change keeps
+ * one request id through all its attempts, so it takes effect only once.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -24,13 +24,15 @@ import type { Connection, Dialer } from './dialer.ts';
 import { exchange, type HttpAnswer, type HttpRequest, type UpgradeAnswer, upgrade } from './http.ts';
 import { SocketDialer } from './socket-dialer.ts';
 
-/** With other hosts to try, how long, in ms, one may take to answer before the next is asked. */
+/** Timeout of an attempt, in ms, when there are other hosts to try. */
 const ATTEMPT_MS = 2_500;
-/** With one host, how long, in ms, it may take before it is asked again on a new connection. */
+/** Timeout of a long attempt, in ms, such as with only one host. The request is then repeated on a new connection. */
 const ONLY_ATTEMPT_MS = 10_000;
-/** Share of an attempt that the server may use, so that its own answer arrives before the client gives up. */
+/**
+ * The fraction of an attempt's timeout that the server may use, so that its answer arrives before the client gives up.
+ */
 const SERVER_SHARE = 0.85;
-/** Once the API has said why it cannot answer, the least time, in ms, that another attempt is worth. */
+/** After an error from the API, a retry needs more than this much time left, in ms. */
 const LAST_ATTEMPT_MS = 100;
 /** Shortest and longest time limit, in ms, that the server accepts. */
 const SERVER_MS = [100, 600_000] as const;
@@ -40,8 +42,8 @@ const SHORT_ATTEMPTS = 2;
 const STREAM_MS = 15_000;
 /** Default time in ms until a stream opens. n3xd may have to wait for a quorum, or reach another host. */
 const OPEN_MS = 12_000;
-const PAUSE_LEAST_MS = 50;
-const PAUSE_MOST_MS = 1_000;
+const PAUSE_MIN_MS = 50;
+const PAUSE_MAX_MS = 1_000;
 
 /** Codes of answers after which the same request may well succeed. */
 const RETRIED: ReadonlySet<ErrorCode> = new Set([ERROR_CODES.noQuorum, ERROR_CODES.timeout, ERROR_CODES.overloaded]);
@@ -59,9 +61,9 @@ export interface CallOptions<Id extends ClientOperation> {
    * attempts it needs.
    */
   readonly repeats?: boolean;
-  /** The call means the host that answers, so it goes to one socket only. */
+  /** The call concerns the host that answers, so retries stay on the first host that was reached. */
   readonly pinned?: boolean;
-  /** Ends the call, with its last error. */
+  /** Aborts the call, which then rejects with its last error. */
   readonly signal?: AbortSignal;
 }
 
@@ -70,13 +72,16 @@ export interface StreamOptions {
   readonly params?: Readonly<Record<string, string>>;
   readonly query?: QueryValues;
   readonly signal: AbortSignal;
-  /** How long, in ms, a socket may take until the stream opens. Without it, the last host to try has until `--timeout`. */
+  /**
+   * Time limit, in ms, for opening the stream on one host. By default it is `OPEN_MS`, and the last host may also use
+   * the rest of `--timeout`.
+   */
   readonly openMs?: number;
 }
 
 /** Gets the events of one call, to show its progress. */
 export interface CallObserver {
-  /** The API has answered, with an error after which it is asked again. */
+  /** The API has answered with an error that will be retried. */
   answered(code: ErrorCode): void;
   /** n3xd could not be reached, or did not answer. */
   lost(): void;
@@ -88,7 +93,7 @@ export interface CallObserver {
 export interface ClientOptions {
   /** The bearer token. */
   readonly key?: string | undefined;
-  /** The caller's span, in the form of W3C Trace Context. Other text is ignored. */
+  /** The caller's span, as a W3C Trace Context header. A malformed value is ignored. */
   readonly traceparent?: string | undefined;
   /** Gets the trace id of each answer that has one. */
   readonly onTrace?: (id: string) => void;
@@ -181,7 +186,7 @@ export class ApiClient {
     return Date.parse(String(this.#lastGood?.headers[KEY_EXPIRES_HEADER])) || undefined;
   }
 
-  /** Ends what it keeps open between requests. */
+  /** Closes the connections that are kept open between requests. */
   close(): void {
     this.#dialer.close?.();
   }
@@ -209,21 +214,21 @@ export class ApiClient {
     return answer;
   }
 
-  /** The number of hosts that have failed with this error. */
+  /** The number of hosts that this error rules out. A TLS dialer that could not connect has already tried them all. */
   #hostsLost({ connected }: ConnectionError): number {
     return this.via === 'tls' && !connected ? this.#dialer.count : 1;
   }
 
   /**
-   * Calls an operation that answers one JSON document. Lost connections and transient errors are
-   * tried again until the deadline. Rejects with `N3xError` as the API gave it, or with `ConnectionError`; when
-   * nothing has answered yet and every socket refuses, immediately.
+   * Calls an operation that returns one JSON document. Lost connections and transient errors are retried until the
+   * deadline. Rejects with the API's `N3xError`, or with `ConnectionError`. If no host has answered yet and all refuse
+   * the connection, it rejects immediately.
    */
   async call<Id extends ClientOperation>(operation: Id, options: CallOptions<Id>): Promise<RouteResult<Id>> {
     const { method } = OPERATIONS[operation];
     const path = operationPath(operation, options.params, { ...queryValues(options.query), dryRun: options.dryRun });
     const body = options.body === undefined ? {} : { body: JSON.stringify(options.body) };
-    // A progress line would overwrite a question of ssh.
+    // A progress line would overwrite a prompt from ssh.
     const observer = this.via === 'ssh' && !this.#reached ? undefined : this.#onCall?.();
     try {
       return (await this.#call({ method, path, ...body }, options, answerDocument, observer)) as RouteResult<Id>;
@@ -306,12 +311,12 @@ export class ApiClient {
     const { deadline, pinned = false } = options;
     const lost = error instanceof ConnectionError ? error : undefined;
     const askedMs = error instanceof ConnectionError ? 0 : retryAfterMs(error);
-    // Only the host that may have taken a pinned call knows its result.
+    // Only the host that may have received a pinned call knows its result.
     state.staysOnHost ||= pinned && (lost === undefined || lost.connected);
     const hasUntriedHost = lost !== undefined && !state.staysOnHost && state.hostsLost < this.#dialer.count;
-    const backoffMs = backoffDelay(state.pauses + 1, [PAUSE_LEAST_MS, PAUSE_MOST_MS]);
+    const backoffMs = backoffDelay(state.pauses + 1, [PAUSE_MIN_MS, PAUSE_MAX_MS]);
     const pauseMs = hasUntriedHost ? 0 : Math.max(backoffMs, askedMs);
-    // Another short attempt would tell nothing new, so the last error is the answer.
+    // A very short attempt would only time out, so report the API's last error instead.
     const neededMs = state.answered === undefined ? 0 : LAST_ATTEMPT_MS;
     if (deadline.remainingMs() - pauseMs <= neededMs) throw lastAnswer(state) ?? this.#outOfTime(lost, deadline);
     if (!state.staysOnHost && askedMs === 0) this.#dialer.moveOn();
@@ -323,17 +328,19 @@ export class ApiClient {
   }
 
   /**
-   * Opens a stream on the first host that gives it; the caller reads `body` until it ends. Rejects with
-   * `N3xError` or `ConnectionError` and never opens it again: only the caller knows where a stream continues.
+   * Opens a stream on the first host that accepts it. The caller reads `body` until it ends. Rejects with `N3xError` or
+   * `ConnectionError`. A broken stream is never reopened, because only the caller knows where to continue.
    */
   async stream(operation: ClientOperation, options: StreamOptions): Promise<HttpAnswer> {
     const { method } = OPERATIONS[operation];
     const path = operationPath(operation, options.params, options.query);
     const headers = this.#headers(options.openMs ?? OPEN_MS);
-    return this.#first(options, (connection, signal) => this.#exchange(connection, { method, path, headers, signal }));
+    return this.#openOnAnyHost(options, (connection, signal) =>
+      this.#exchange(connection, { method, path, headers, signal }),
+    );
   }
 
-  /** Turns a connection into raw bytes both ways. Rejects as {@link stream} does. */
+  /** Upgrades a connection to a raw two-way byte stream. Rejects as {@link stream} does. */
   async upgrade(
     operation: ClientOperation,
     protocol: string,
@@ -342,7 +349,7 @@ export class ApiClient {
     const { method } = OPERATIONS[operation];
     const path = operationPath(operation, options.params, options.query);
     const headers = this.#headers(options.openMs ?? OPEN_MS);
-    return this.#first(options, async (connection, signal) => {
+    return this.#openOnAnyHost(options, async (connection, signal) => {
       const answer = await upgrade(connection, protocol, { method, path, headers, signal });
       if (answer.upgraded) return answer;
       if (answer.answer.status >= 300) throw await answerError(answer.answer);
@@ -351,7 +358,8 @@ export class ApiClient {
     });
   }
 
-  async #first<T>({ signal, openMs }: StreamOptions, open: Open<T>): Promise<T> {
+  /** Tries `open` on each host in turn, and returns the first success. Waits and retries while n3xd is overloaded. */
+  async #openOnAnyHost<T>({ signal, openMs }: StreamOptions, open: Open<T>): Promise<T> {
     const dialer = this.#dialer;
     const limitMs = this.#options.timeoutMs ?? STREAM_MS;
     const deadline = new Deadline(limitMs);
@@ -367,7 +375,7 @@ export class ApiClient {
         return opened;
       } catch (error) {
         if (error instanceof N3xError && error.code === ERROR_CODES.overloaded) {
-          const pauseMs = Math.max(PAUSE_MOST_MS, retryAfterMs(error));
+          const pauseMs = Math.max(PAUSE_MAX_MS, retryAfterMs(error));
           if (pauseMs >= deadline.remainingMs()) throw error;
           await pause(pauseMs, signal);
           continue;
@@ -394,7 +402,10 @@ export class ApiClient {
   }
 }
 
-/** The API's last error. If that says that nothing was changed, it covers one attempt only: another may have reached the log. */
+/**
+ * Returns the API's last error. If it says that nothing was changed, but another attempt may have reached the log,
+ * returns an error that says that the outcome is unknown.
+ */
 function lastAnswer({ answered: last, isInDoubt, requestId }: CallState): N3xError | undefined {
   if (last === undefined || !isInDoubt || requestId === undefined) return last;
   if (last.details?.['outcome'] !== 'none') return last;
@@ -403,7 +414,7 @@ function lastAnswer({ answered: last, isInDoubt, requestId }: CallState): N3xErr
   return new N3xError(last.code, message, { details: { ...last.details, outcome: 'unknown' } });
 }
 
-/** A typed query as its written values. */
+/** Picks the strings, numbers and booleans of a typed query, for the URL. */
 function queryValues(query: unknown): QueryValues {
   const values: Record<string, string | number | boolean> = {};
   for (const [name, value] of Object.entries(isRecord(query) ? query : {})) {

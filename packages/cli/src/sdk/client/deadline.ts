@@ -20,7 +20,7 @@ export class Deadline {
     return this.remainingMs() === 0;
   }
 
-  /** Aborts when it passes; `stop` lets go of the timer. */
+  /** Returns a signal that aborts at the deadline. `stop` clears its timer. */
   signal(): { readonly signal: AbortSignal; readonly stop: () => void } {
     const controller = new AbortController();
     // Timers hold at most 2^31-1 ms; a longer span than that is no deadline anybody waits for.

@@ -11,11 +11,14 @@ export interface Connection {
   readonly host: string;
   /** A proxy's path before `/v1`; usually empty. */
   readonly prefix: string;
-  /** Set if the host has shown another pin than its first: it has moved on to its next key. */
+  /**
+   * Set if the host has presented a key other than that of its first pin, which means that it has switched to its next
+   * TLS key.
+   */
   readonly hasNewKey?: boolean;
 }
 
-/** The ways to one cluster. */
+/** Connects to the hosts of one cluster, and remembers which host to try first. */
 export interface Dialer {
   readonly type: 'socket' | 'tls' | 'ssh';
   /** Number of hosts to choose from. */
@@ -24,9 +27,9 @@ export interface Dialer {
   connect(signal: AbortSignal, stay: boolean): Promise<Connection>;
   /** Prefers the next host. */
   moveOn(): void;
-  /** The error for users, after `last` has ended the last attempt. */
+  /** Returns the error to show when no host could be reached. `last` is the error of the last attempt. */
   unreached(last: ConnectionError | undefined): ConnectionError;
-  /** Ends what it keeps open between requests. */
+  /** Closes the connections that are kept open between requests. */
   close?(): void;
 }
 

@@ -40,7 +40,7 @@ function readDevelopmentFile(path: string): string[] {
   return sockets.map((socket) => resolve(dirname(path), '..', socket));
 }
 
-function* upward(start: string): Iterable<string> {
+function* selfAndAncestors(start: string): Iterable<string> {
   for (let directory = resolve(start); ; directory = dirname(directory)) {
     yield directory;
     if (directory === dirname(directory)) return;
@@ -55,7 +55,7 @@ function* upward(start: string): Iterable<string> {
 export function discoverSockets(input: DiscoveryInput): readonly string[] {
   const named = input.socket ?? (input.environment === '' ? undefined : input.environment);
   if (named !== undefined) return [resolve(input.cwd, named)];
-  const directories = new Set([...upward(input.cwd), ...upward(input.ownDirectory)]);
+  const directories = new Set([...selfAndAncestors(input.cwd), ...selfAndAncestors(input.ownDirectory)]);
   for (const directory of directories) {
     const file = join(directory, DEVELOPMENT_FILE);
     if (!existsSync(file)) continue;

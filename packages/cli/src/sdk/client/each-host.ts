@@ -1,9 +1,12 @@
 /** Asks many hosts, a few at a time. */
 
-/** Each of them probes the voters, and a voter accepts only eight probes at a time. */
+/**
+ * Maximum number of hosts that are asked at once. Each host may probe the voters, and a voter accepts only eight probes
+ * at a time.
+ */
 const PARALLEL = 5;
 
-/** The results of `ask`, in the order of `hosts`. */
+/** Calls `ask` for each host, and returns the results in the order of `hosts`. */
 export async function eachHost<Host, T>(hosts: readonly Host[], ask: (host: Host) => Promise<T>): Promise<T[]> {
   const results: T[] = [];
   const waiting = hosts.entries();

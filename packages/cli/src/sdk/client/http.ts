@@ -5,8 +5,8 @@ import type { Duplex } from 'node:stream';
 import { ConnectionError } from '../errors/connection-error.ts';
 import type { Connection } from './dialer.ts';
 
-// An import of this module has all its names looked up, and one of them brings in a whole second HTTP client: that takes
-// longer than everything else a short command does.
+// An ESM import of node:http evaluates all its exports, and one of them loads a second HTTP client. That takes longer
+// than everything else a short command does.
 const { request } = process.getBuiltinModule('node:http');
 
 /** Longest answer, in bytes, that is read into memory. */
@@ -23,7 +23,7 @@ export interface HttpRequest {
   readonly signal?: AbortSignal;
 }
 
-/** An answer's head; the body is still to come. */
+/** The status and headers of a response. Its body has not been read yet. */
 export interface HttpAnswer {
   /** The socket or URL. */
   readonly from: string;
@@ -32,12 +32,12 @@ export interface HttpAnswer {
   readonly body: IncomingMessage;
 }
 
-/** What an `Upgrade` led to: raw bytes both ways, or an ordinary answer that says why not. */
+/** The outcome of an `Upgrade`: a raw two-way stream, or an ordinary response that explains the refusal. */
 export type UpgradeAnswer =
   | { readonly upgraded: true; readonly headers: IncomingMessage['headers']; readonly stream: Duplex }
   | { readonly upgraded: false; readonly answer: HttpAnswer };
 
-function start({ stream, name, host, prefix }: Connection, message: HttpRequest) {
+function startRequest({ stream, name, host, prefix }: Connection, message: HttpRequest) {
   const headers: Record<string, string> = { host, accept: 'application/json', ...message.headers };
   if (message.body !== undefined) {
     headers['content-type'] = 'application/json';
@@ -66,18 +66,18 @@ function start({ stream, name, host, prefix }: Connection, message: HttpRequest)
 /** Sends a request and waits for the answer's head. Rejects with `ConnectionError`, also when `signal` aborts. */
 export function exchange(connection: Connection, message: HttpRequest): Promise<HttpAnswer> {
   return new Promise((resolve, reject) => {
-    const { outgoing, failure, answerOf } = start(connection, message);
+    const { outgoing, failure, answerOf } = startRequest(connection, message);
     outgoing.on('error', (cause) => reject(failure(cause)));
     outgoing.on('response', (body) => resolve(answerOf(body)));
     outgoing.end(message.body);
   });
 }
 
-/** Sends an `Upgrade` and waits for what becomes of it. Rejects with `ConnectionError`. */
+/** Sends an `Upgrade` request and waits until it is accepted or refused. Rejects with `ConnectionError`. */
 export function upgrade(connection: Connection, protocol: string, message: HttpRequest): Promise<UpgradeAnswer> {
   return new Promise((resolve, reject) => {
     const headers = { ...message.headers, connection: 'Upgrade', upgrade: protocol };
-    const { outgoing, failure, answerOf } = start(connection, { ...message, headers });
+    const { outgoing, failure, answerOf } = startRequest(connection, { ...message, headers });
     outgoing.on('error', (cause) => reject(failure(cause)));
     outgoing.on('upgrade', (head, stream, first) => {
       if (first.length > 0) stream.unshift(first);

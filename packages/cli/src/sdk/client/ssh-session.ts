@@ -12,16 +12,16 @@ import { codeOf } from './dialer.ts';
 export const GREETING = 'n3x-dial 1\n';
 /** Header of a refused stream: the reason, percent-encoded. */
 export const PROBLEM_HEADER = 'n3x-problem';
-/** Bytes on their way in each direction. The default of 64 KiB would make a distant host slow. */
+/** The HTTP/2 flow-control window in each direction. The default of 64 KiB would make a distant host slow. */
 export const WINDOW_BYTES = 2 * 1024 * 1024;
-/** Characters that are kept of the messages of ssh. */
-const KEPT_LENGTH = 2_000;
+/** Number of characters kept from the end of ssh's stderr. */
+const STDERR_LENGTH_MAX = 2_000;
 /** Exit code of the host's n3xctl for a verb that it does not know. */
 const WRONG_USAGE = 2;
 /** Exit code of a shell for an unknown command. */
 const NOT_FOUND = 127;
 
-/** Where ssh goes. */
+/** The target of ssh, and how to run it. */
 export interface SshOptions {
   /** `ssh://[USER@]HOST[:PORT][/SOCKET]`, already checked. */
   readonly url: string;
@@ -46,8 +46,8 @@ function sshArguments({ url, mayAsk }: SshOptions): string[] {
 }
 
 /**
- * Two pipes as a connection for HTTP/2. Node does not read during a write, so two busy ends would wait for each other.
- * Therefore a write never waits. The windows limit what can queue up.
+ * Joins two pipes into one connection for HTTP/2. Writes complete at once: Node does not read during a write, so two
+ * busy ends would deadlock. The flow-control windows limit what can queue up.
  */
 export function joinPipes(input: Readable, output: Writable): Duplex {
   const pipes = new Duplex({
@@ -62,8 +62,8 @@ export function joinPipes(input: Readable, output: Writable): Duplex {
 }
 
 /**
- * A stream of HTTP/2 that closes when the other side has ended. It passes on only single buffers with content: Node 20
- * garbles the batch of text and an empty chunk that its HTTP client writes.
+ * Wraps an HTTP/2 stream as a socket that closes when the other side has ended. It writes only single, non-empty
+ * buffers, because Node 20 garbles the batch of a string and an empty chunk that its HTTP client writes.
  */
 function asSocket(stream: Duplex): Duplex {
   const socket = new Duplex({
@@ -90,7 +90,7 @@ export class SshSession {
   readonly #child: ChildProcessWithoutNullStreams;
   readonly #started = Promise.withResolvers<ClientHttp2Session | ConnectionError>();
   #session: ClientHttp2Session | undefined;
-  #complaints = '';
+  #stderr = '';
   #hasEnded = false;
 
   constructor(options: SshOptions) {
@@ -99,22 +99,22 @@ export class SshSession {
     this.#child = child;
     child.stdin.on('error', () => child.stdin.destroy());
     child.stderr.on('data', (chunk) => {
-      this.#complaints = (this.#complaints + String(chunk)).slice(-KEPT_LENGTH);
+      this.#stderr = (this.#stderr + String(chunk)).slice(-STDERR_LENGTH_MAX);
     });
     child.on('error', (error) => {
       this.#end(this.#failure(codeOf(error) === 'ENOENT' ? 'ssh not found: install OpenSSH' : error.message));
     });
-    child.once('close', (code) => this.#end(this.#whyEnded(code)));
+    child.once('close', (code) => this.#end(this.#exitError(code)));
     let seen = Buffer.alloc(0);
-    const greeted = (chunk: Buffer): void => {
+    const scanForGreeting = (chunk: Buffer): void => {
       seen = Buffer.concat([seen.subarray(-GREETING.length), chunk]);
       const at = seen.indexOf(GREETING);
       if (at < 0) return;
-      child.stdout.removeListener('data', greeted).pause();
+      child.stdout.removeListener('data', scanForGreeting).pause();
       child.stdout.unshift(seen.subarray(at + GREETING.length));
-      this.#begin();
+      this.#startHttp2();
     };
-    child.stdout.on('data', greeted);
+    child.stdout.on('data', scanForGreeting);
   }
 
   /** Whether further connections need a new session. */
@@ -122,7 +122,7 @@ export class SshSession {
     return this.#hasEnded;
   }
 
-  #begin(): void {
+  #startHttp2(): void {
     const pipes = joinPipes(this.#child.stdout, this.#child.stdin);
     const settings = { initialWindowSize: WINDOW_BYTES };
     const session = connect('http://n3xd', { createConnection: () => pipes, settings });
@@ -142,9 +142,9 @@ export class SshSession {
     return new ConnectionError(message, { connected: false, ...(hint === undefined ? {} : { hint }) });
   }
 
-  #whyEnded(code: number | null): ConnectionError {
+  #exitError(code: number | null): ConnectionError {
     if (code === NOT_FOUND) return this.#failure('the host has no n3xctl in the PATH of this user');
-    const lines = this.#complaints.split(/[\r\n]+/).filter((line) => line !== '' && !line.startsWith('hint: '));
+    const lines = this.#stderr.split(/[\r\n]+/).filter((line) => line !== '' && !line.startsWith('hint: '));
     if (code === WRONG_USAGE) {
       return this.#failure(`the host's n3xctl is too old for ssh://, or its settings are wrong: ${lines.at(-1)}`);
     }

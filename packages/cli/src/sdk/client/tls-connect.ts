@@ -10,12 +10,13 @@ import { type Connection, reasonOf } from './dialer.ts';
 /** Time limit in ms for TCP and TLS together. */
 const HANDSHAKE_MS = 8_000;
 /** Time in ms of silence after which the kernel probes the peer. This also keeps a console alive through a NAT. */
-const PROBE_MS = 30_000;
+const KEEPALIVE_MS = 30_000;
 const WRONG_PIN =
   'no request was sent there. If the host has new keys, update N3X_PIN, or log in with a new invitation. A proxy needs --ca-file or N3X_CA_FILE';
 const UNTRUSTED =
   'no request was sent there. Name the pin of the host (--pin, N3X_PIN) or a CA file (--ca-file, N3X_CA_FILE)';
 
+/** Returns the pin of the peer: the SHA-256 of its public key, in base64. */
 function pinOf(socket: TLSSocket): string | undefined {
   const key = socket.getPeerX509Certificate()?.publicKey.export({ type: 'spki', format: 'der' });
   return key === undefined ? undefined : createHash('sha256').update(key).digest('base64');
@@ -59,6 +60,6 @@ export async function connectTls(
     stream.destroy();
     throw new ConnectionError(`${url}: its key does not match the pin`, { connected: false, hint: WRONG_PIN });
   }
-  stream.setNoDelay(true).setKeepAlive(true, PROBE_MS);
+  stream.setNoDelay(true).setKeepAlive(true, KEEPALIVE_MS);
   return { stream, name: url, host, prefix: pathname.replace(/\/+$/, ''), hasNewKey: isPinned && pin !== pins[0] };
 }

@@ -33,8 +33,8 @@ export class TlsDialer implements Dialer {
 
   async connect(signal: AbortSignal, stay: boolean): Promise<Connection> {
     const { connectTls } = await import('./tls-connect.ts');
-    const won = new AbortController();
-    const over = AbortSignal.any([signal, won.signal]);
+    const winnerFound = new AbortController();
+    const over = AbortSignal.any([signal, winnerFound.signal]);
     const failures: ConnectionError[] = [];
     let winner: Connection | undefined;
     const attempt = async (address: Address): Promise<void> => {
@@ -44,7 +44,7 @@ export class TlsDialer implements Dialer {
         if (winner !== undefined) return void connection.stream.destroy();
         winner = connection;
         this.#addresses = [address, ...this.#addresses.filter((one) => one !== address)];
-        won.abort();
+        winnerFound.abort();
       } catch (error) {
         if (!(error instanceof ConnectionError)) throw error;
         failures.push(error);
@@ -62,6 +62,7 @@ export class TlsDialer implements Dialer {
     return winner;
   }
 
+  /** Moves all addresses of the current host to the end of the list. */
   moveOn(): void {
     const left = this.#addresses[0]?.host;
     this.#addresses = this.#addresses.toSorted((a, b) => Number(a.host === left) - Number(b.host === left));
@@ -72,6 +73,7 @@ export class TlsDialer implements Dialer {
   }
 }
 
+/** Combines the failures of all attempts into one error. */
 function allFailed(failures: readonly ConnectionError[]): ConnectionError {
   // An untrusted peer matters more than an unreachable peer.
   const sorted = failures.toSorted((a, b) => Number(a.hint === undefined) - Number(b.hint === undefined));

@@ -1,4 +1,4 @@
-/** The stream of changes, line by line. */
+/** Follows n3xd's stream of changes, one JSON document per line, and reconnects when it breaks. */
 
 import type { IncomingMessage } from 'node:http';
 import type { RouteQueryInput, RouteResult } from '@n3x/core/api/routes';
@@ -7,17 +7,20 @@ import { ConnectionError } from '../errors/connection-error.ts';
 import { isDenial } from './answers.ts';
 import type { ApiClient } from './api-client.ts';
 import { pause } from './deadline.ts';
-import { cutOff } from './revocation.ts';
+import { accessEndedError } from './revocation.ts';
 
 export type WatchLine = RouteResult<'watch'>;
 /** Longest line that is read. */
 const LINE_LENGTH_MAX = 16 * 1024 * 1024;
-/** A bookmark comes at least every 10 s; after this long without any line the connection is taken for dead. */
+/**
+ * After this time without a line, the connection counts as dead. n3xd sends a bookmark (a line that only reports the
+ * current index) at least every 10 s.
+ */
 export const SILENCE_MS = 25_000;
 /** How long, in ms, to look for an n3xd that answers after a stream is lost. */
 export const RECONNECT_MS = 60_000;
-const OPEN_MS = 2_500;
-const PAUSE_MS = 300;
+const OPEN_TIMEOUT_MS = 2_500;
+const RETRY_PAUSE_MS = 300;
 
 /** Splits a stream of text into its lines, without the newline. Throws `ConnectionError` when it breaks off. */
 export async function* readLines(body: IncomingMessage, silenceMs: number): AsyncGenerator<string> {
@@ -44,7 +47,7 @@ export async function* readLines(body: IncomingMessage, silenceMs: number): Asyn
 /** The error with which n3xd has ended a watch. */
 export function watchError({ code, message }: Extract<WatchLine, { type: 'error' }>['error']): N3xError {
   const error = new N3xError(code, message);
-  return isDenial(error) ? cutOff(error) : error;
+  return isDenial(error) ? accessEndedError(error) : error;
 }
 
 /** The changes and bookmarks of one connection. Ends if n3xd is busy or has no quorum, and throws its other errors. */
@@ -95,8 +98,8 @@ export interface WatchOptions {
 }
 
 /**
- * Gives every change after `query.from`, through reconnects, until `signal` aborts. `relist` means that changes
- * may be missing: list again and begin a new watch. Throws `N3xError`, or `ConnectionError` after `reconnectMs`.
+ * Yields every change after `query.from`, across reconnects, until `signal` aborts. `relist` means that changes may be
+ * missing: list again and begin a new watch. Throws `N3xError`, or `ConnectionError` after `reconnectMs`.
  */
 export async function* watch(client: ApiClient, options: WatchOptions): AsyncGenerator<WatchLine | { type: 'relist' }> {
   const { signal } = options;
@@ -105,7 +108,7 @@ export async function* watch(client: ApiClient, options: WatchOptions): AsyncGen
   while (!signal.aborted) {
     try {
       const query = { ...options.query, from: typeof from === 'number' ? from : undefined };
-      const answer = await client.stream('watch', { query, signal, openMs: OPEN_MS });
+      const answer = await client.stream('watch', { query, signal, openMs: OPEN_TIMEOUT_MS });
       outage.end();
       for await (const line of changesOf(answer.body)) {
         from = line.index;
@@ -120,6 +123,6 @@ export async function* watch(client: ApiClient, options: WatchOptions): AsyncGen
       outage.tolerate(error);
     }
     // Also after an orderly end: a daemon that stops closes its streams, and its successor needs a moment.
-    await pause(PAUSE_MS, signal);
+    await pause(RETRY_PAUSE_MS, signal);
   }
 }

@@ -1,6 +1,6 @@
 import { describeError } from '@n3x/core/base/errors';
 
-/** Why a file cannot be had, in words. */
+/** Describes the error of a failed file operation in plain words. */
 export function reasonOf(cause: unknown): string {
   const code = cause instanceof Error && 'code' in cause ? String(cause.code) : '';
   const known: Readonly<Record<string, string>> = {

@@ -47,12 +47,12 @@ const STOP_WORDS = new Set(
   'a an and are can do does for from how i in is it my of on or the to what when where why with'.split(' '),
 );
 const BOOST = { title: 4, topics: 3, heading: 3, text: 1 };
-/** For a heading that has the words of the query in a row. */
+/** Score multiplier for a section whose heading contains the query as a phrase. */
 const PHRASE_WEIGHT = 3;
-/** Most readers look for a guide. Other parts count 1. */
+/** Score multipliers by part of the manual. Most readers look for a guide. Other parts count 1. */
 const PART_WEIGHTS: Readonly<Record<string, number>> = { Start: 1.5, Guides: 1.5, Internals: 0.6 };
 
-/** The same for "restore", "restores" and "restoring". Null for a word that is not searched. */
+/** Reduces a word to its stem, so that "restore", "restores" and "restoring" match. Returns null for a stop word. */
 function stem(word: string): string | null {
   const lower = word.toLowerCase();
   if (STOP_WORDS.has(lower)) return null;
@@ -72,6 +72,7 @@ function phraseOf(text: string): string {
     .join(' ')} `;
 }
 
+/** Cuts an excerpt around the first match, and splits it so that the items with an odd index are the matches. */
 function excerptOf(text: string, terms: readonly string[]): string[] {
   const line = text.replaceAll('`', '').replace(/\s+/g, ' ');
   const isMatch = (word: string) => terms.includes(stem(word) ?? '');
@@ -88,9 +89,9 @@ function excerptOf(text: string, terms: readonly string[]): string[] {
 }
 
 /** Indexes all pages but the table of contents. The function that it returns finds pages, the best first. */
-export function searchOf(pages: readonly Page[]): (query: string) => Hit[] {
-  const places = pages.slice(1).flatMap((page) => page.sections.map((section) => ({ page, section })));
-  const headings = places.map(({ section }) => phraseOf(section.heading));
+export function createSearch(pages: readonly Page[]): (query: string) => Hit[] {
+  const entries = pages.slice(1).flatMap((page) => page.sections.map((section) => ({ page, section })));
+  const headings = entries.map(({ section }) => phraseOf(section.heading));
   const index = new MiniSearch({
     fields: Object.keys(BOOST),
     tokenize: wordsOf,
@@ -102,7 +103,7 @@ export function searchOf(pages: readonly Page[]): (query: string) => Hit[] {
     },
   });
   index.addAll(
-    places.map(({ page: { title, topics }, section: { depth, heading, text } }, id) =>
+    entries.map(({ page: { title, topics }, section: { depth, heading, text } }, id) =>
       depth === 1 ? { id, title, topics, text } : { id, heading, text },
     ),
   );
@@ -110,20 +111,20 @@ export function searchOf(pages: readonly Page[]): (query: string) => Hit[] {
     const phrase = phraseOf(query);
     const boostDocument = (id: number): number => {
       const isInHeading = headings[id]?.includes(phrase) === true;
-      return (PART_WEIGHTS[places[id]?.page.part ?? ''] ?? 1) * (isInHeading ? PHRASE_WEIGHT : 1);
+      return (PART_WEIGHTS[entries[id]?.page.part ?? ''] ?? 1) * (isInHeading ? PHRASE_WEIGHT : 1);
     };
-    // A flag must stand in the text with its dashes.
+    // A flag in the query must appear in the section literally, with its dashes.
     const flags = query.match(/(?<!\S)--[\w-]+/g) ?? [];
-    const filter = ({ id }: { id: number }) => flags.every((flag) => places[id]?.section.text.includes(flag));
+    const filter = ({ id }: { id: number }) => flags.every((flag) => entries[id]?.section.text.includes(flag));
     // A section need not have every word. Otherwise a long table that has them all would hide the guide that lacks one.
     let results = index.search(query, { boostDocument, filter });
     if (results.length === 0) results = index.search(query, { boostDocument, filter, fuzzy: 0.2 });
     const hits: Hit[] = [];
     for (const { id, terms } of results) {
-      const place = places[id];
+      const place = entries[id];
       if (place === undefined || hits.some(({ page }) => page === place.page)) continue;
-      // Another heading may follow immediately.
-      const text = place.section.text || (places[id + 1]?.section.text ?? '');
+      // A section is empty if another heading follows immediately. The excerpt then comes from the next section.
+      const text = place.section.text || (entries[id + 1]?.section.text ?? '');
       if (hits.push({ ...place, excerpt: excerptOf(text, terms) }) === HITS_MAX) break;
     }
     return hits;

@@ -1,4 +1,7 @@
-/** How the client writes requests. The names repeat those of the API, whose schemas take long to load; a test compares them. */
+/**
+ * The header names, upgrade protocols and paths of the client's requests. The names duplicate those of the API, whose
+ * schemas are slow to load; a test compares them.
+ */
 import { OPERATIONS } from './operation-paths.ts';
 
 /** Header with the client's own id of a changing request. */
@@ -11,7 +14,7 @@ export const TIMEOUT_HEADER = 'n3x-timeout-ms';
 export const KEY_EXPIRES_HEADER = 'n3x-key-expires';
 /** Protocol name of the `Upgrade` that opens a console. */
 export const CONSOLE_UPGRADE = 'n3x-console';
-/** Header of the answer that opens a console: `none` where it can only be read. */
+/** Header of the answer that opens a console: `none` if the console is read-only. */
 export const CONSOLE_INPUT_HEADER = 'n3x-console-input';
 /** Header of the same answer: who else has the console open, separated by commas. */
 export const CONSOLE_OTHERS_HEADER = 'n3x-console-others';

@@ -16,26 +16,32 @@ export interface ApprovalFlags {
   readonly withdrawNetwork?: readonly string[];
 }
 
-function listed(
+function toApproved(
   flag: string,
   base: PathBase,
   refs: readonly string[] = [],
   networks: readonly string[] = [],
   urls: readonly string[] = [],
 ): Approved {
-  // `vm create` writes a reference in the same way. The path itself only needs to exist on the hosts.
-  const written = (ref: string): string => absoluteFlake(flag, ref, { ...base, isRemote: true });
+  // References are normalised as `vm create` does it. The path itself only needs to exist on the hosts.
+  const normalise = (ref: string): string => absoluteFlake(flag, ref, { ...base, isRemote: true });
   return {
-    sources: refs.map((one) => one.replace(/^[^#]*/, written)),
+    sources: refs.map((one) => one.replace(/^[^#]*/, normalise)),
     networks: [...networks],
     ...(urls.length > 0 && { images: urls.map((url) => shownUrl(urlOf(url))) }),
   };
 }
 
-/** The fields of the request; none without such flags. Throws `UsageError`. */
+/** Returns the `approve` and `withdraw` fields of the request, omitting empty ones. Throws `UsageError`. */
 export function parseApprovals(flags: ApprovalFlags, base: PathBase): { approve?: Approved; withdraw?: Approved } {
-  const approve = listed('--source', base, flags.source, flags.network, flags.image);
-  const withdraw = listed('--withdraw-source', base, flags.withdrawSource, flags.withdrawNetwork, flags.withdrawImage);
+  const approve = toApproved('--source', base, flags.source, flags.network, flags.image);
+  const withdraw = toApproved(
+    '--withdraw-source',
+    base,
+    flags.withdrawSource,
+    flags.withdrawNetwork,
+    flags.withdrawImage,
+  );
   for (const kind of ['sources', 'networks', 'images'] as const) {
     const both = approve[kind]?.find((one) => withdraw[kind]?.includes(one));
     if (both !== undefined) throw new UsageError(`either approve or withdraw ${both}`);

@@ -3,7 +3,7 @@ import t from 'tap';
 import { WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { withKeptMacs } from './network.ts';
 import { changedSpec } from './vm-change.ts';
-import { asBefore } from './vm-defaults.ts';
+import { withExistingSettings } from './vm-defaults.ts';
 import { driveTexts } from './vm-flag-texts.ts';
 import { checkedSpec, vmRequest } from './vm-request.ts';
 
@@ -57,7 +57,7 @@ t.test('a whole system has minutes to boot and to shut down, and an existing one
   const changed = (given: object) => changedSpec(stored, 'a', given, BASE);
   t.has(changed({ memory: '4G' }), short);
   t.has(await checkedSpec(changed({ readyTimeout: 'default', stopTimeout: 'default' })), long);
-  t.same(asBefore(spec, {}, stored), stored, 'a repeated create is no conflict');
+  t.same(withExistingSettings(spec, {}, stored), stored, 'a repeated create is no conflict');
   t.ok(WAIT_TIMEOUT_MS > (spec.stopTimeoutSeconds + spec.readyTimeoutSeconds) * 1000, '--wait outlasts a restart');
 });
 

@@ -15,7 +15,9 @@ import { DISK_MOUNT, parseDisk, type VolumeInput } from './volume.ts';
 
 /** Size in MiB of the disk for an image, unless the image is larger. */
 const DEFAULT_DISK_MIB = 10_240;
-/** Windows 11 refuses to install with less, and its installer has no drivers for virtio. */
+/**
+ * Defaults for Windows guests. Windows 11 refuses to install with less, and its installer has no drivers for virtio.
+ */
 const WINDOWS = {
   spec: { vcpu: 2, memoryMib: 4096 },
   boot: { firmware: 'secure', tpm: true, diskBus: 'sata', nic: 'e1000e' },
@@ -26,7 +28,10 @@ interface DiskFlags {
   readonly disk?: string;
 }
 
-/** Reads `--boot`. A system that was installed from the network should boot from its disk. */
+/**
+ * Reads `--boot`. A plain `net` tries the disk first, so that a system installed from the network then boots from its
+ * disk.
+ */
 export function parseBootOrder(flag: string, text: string): (typeof BOOT_DEVICES)[number][] {
   return text === 'net' ? ['disk', 'net'] : text.split(',').map((word) => parseChoice(flag, word, BOOT_DEVICES));
 }
@@ -37,12 +42,15 @@ export function parsePasswordHash(flag: string, text: string): string {
   throw new UsageError(`${flag} takes a hash, never the password: write ${flag} "$(openssl passwd -6)"`);
 }
 
-/** A disk that n3x does not mount gets no file system. */
+/** Defaults a volume without a mount point to no file system, because n3x does not mount it. */
 function asDisk(volume: VolumeInput): VolumeInput {
   return volume.mountPoint === undefined ? { fsType: 'none', ...volume } : volume;
 }
 
-/** The disks of a new VM. That of `--disk`, or a volume with its name, gets the image. */
+/**
+ * Returns the disks of a new VM. The root volume (from `--disk`, or a `--volume` with its name) comes first and gets
+ * the image.
+ */
 function disksOf(volumes: readonly VolumeInput[], { image, disk }: DiskFlags): VolumeInput[] {
   const root = volumes.find(({ name }) => name === ROOT_VOLUME);
   const others = volumes.filter((one) => one !== root).map(asDisk);
@@ -52,7 +60,10 @@ function disksOf(volumes: readonly VolumeInput[], { image, disk }: DiskFlags): V
   return [asDisk({ ...first, ...mount, ...(image !== undefined && { image }) }), ...others];
 }
 
-/** The fields of a new VM, with its machine if the flags ask for one. Throws `UsageError`. */
+/**
+ * Adds the disks, boot settings and defaults of an image-based VM to the fields of a new VM, if the flags ask for such
+ * a VM. Throws `UsageError`.
+ */
 export function withBoot(fields: Fields, flags: DiskFlags): Fields {
   const { boot, source, spec, restart } = fields;
   const volumes = disksOf(source.volumes ?? [], flags);
@@ -72,12 +83,15 @@ export function withBoot(fields: Fields, flags: DiskFlags): Fields {
     // An older n3xd would fill in the short timeouts of microVMs.
     spec: { ...SYSTEM_TIMEOUTS, ...windows?.spec, ...ready, ...spec },
     source: { ...source, volumes, boot: { cloudInit, ...windows?.boot, ...boot } },
-    // It reboots within its process. So the process ends only when the guest is switched off.
+    // The guest reboots without restarting its hypervisor process, so the process ends only when the guest powers off.
     restart: { policy: 'on-failure', ...restart },
   };
 }
 
-/** The volumes after an update: `--volume` lists the further disks, and `--disk` sizes the first. Settings that are not named stay. */
+/**
+ * Returns the volumes after an update: `--volume` lists the additional disks, and `--disk` sizes the first. Other
+ * settings are kept.
+ */
 export function changedDisks(
   name: string,
   before: readonly VolumeInput[],
@@ -91,7 +105,8 @@ export function changedDisks(
   }
   const kept = before.flatMap((one) => {
     const asked = given?.find((other) => other.name === one.name);
-    // Only a copy from `--like` gets another image. For an update, n3xd names the way to a new disk.
+    // Only a copy made with `--like` can get a different image. n3xd refuses that in an update, and explains how to get
+    // a new disk.
     const base = one === first && image !== undefined ? { ...one, image } : one;
     if (asked !== undefined) return { ...base, ...asked };
     if (one === first) return disk === undefined ? base : { ...base, sizeMib: parseDisk(disk).sizeMib };
@@ -100,7 +115,7 @@ export function changedDisks(
   return [...kept, ...(given ?? []).filter((one) => !before.some((other) => other.name === one.name)).map(asDisk)];
 }
 
-/** Enlarges a disk of the default size, if its image of so many bytes needs more. */
+/** Enlarges a disk of the default size, if its image needs more. `bytes` is the size of the image. */
 export function enlargeDisk(disk: VolumeInput, flags: DiskFlags, bytes = 0): void {
   if (flags.disk === undefined && disk.sizeMib === DEFAULT_DISK_MIB)
     disk.sizeMib = Math.max(disk.sizeMib, storedMib(bytes));

@@ -1,4 +1,7 @@
-/** `local-input.ts` for the web page, which has no files. It reads a text as n3xctl does, or refuses it with `UsageError`. */
+/**
+ * The browser's version of `local-input.ts`, for the web UI, which cannot read files. Each function parses its input as
+ * n3xctl does, or refuses it with `UsageError`.
+ */
 import { parseSshKey, sshKeysIn } from '@n3x/core/model/user/ssh-key';
 import { UsageError } from '../errors/usage-error.ts';
 import type * as Local from './local-input.ts';

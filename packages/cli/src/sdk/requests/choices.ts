@@ -1,11 +1,11 @@
 /**
- * Words that flags choose from. They repeat what the model's schemas say, so that start-up need not load
- * them; a test holds the two together.
+ * The allowed values of flags. They duplicate the model's schemas, so that start-up need not load those; a test
+ * compares the two.
  */
 import { nearest } from '@n3x/core/base/near-miss';
 import { UsageError } from '../errors/usage-error.ts';
 
-/** Hypervisors that help, completion and forms do not offer, because they lack too much. They keep working. */
+/** Hypervisors that help, completion and forms do not offer, because they lack too many features. They still work. */
 export const UNLISTED_HYPERVISORS = ['crosvm', 'kvmtool', 'stratovirt', 'alioth'] as const;
 /** Hypervisors a VM may ask for. */
 export const HYPERVISORS = ['qemu', 'cloud-hypervisor', 'firecracker', ...UNLISTED_HYPERVISORS] as const;
@@ -24,9 +24,9 @@ export const STRATEGIES = ['most-available', 'least-available', 'round-robin', '
 export const RESTART_POLICIES = ['always', 'on-failure', 'never'] as const;
 /** What becomes of a VM whose host is lost. */
 export const FAILOVER_MODES = ['restart', 'off', 'stay'] as const;
-/** What counts as one place for a rule of placement. */
+/** The failure domains across which a placement rule can spread VMs. */
 export const DOMAINS = ['host', 'zone'] as const;
-/** Systems that a host may be. */
+/** The Nix systems (platforms) that a host can have. */
 export const SYSTEMS = ['x86_64-linux', 'aarch64-linux'] as const;
 /** What `top` sorts by. */
 export const USAGE_ORDERS = ['cpu', 'memory', 'disk', 'network', 'name'] as const;
@@ -73,7 +73,7 @@ export const PROBE_FORMS =
 /** The checks of `cluster test` that `--only` can name. */
 export const TEST_PARTS = ['boot', 'disk', 'snapshot', 'backup', 'migration', 'network', 'nixos', 'failover'] as const;
 
-/** `text` as one of `words`. Throws `UsageError` that lists them. */
+/** Returns `text` if it is one of `words`. Otherwise throws a `UsageError` that lists them. */
 export function parseChoice<T extends string>(flag: string, text: string, words: readonly T[]): T {
   const found = words.find((word) => word === text);
   if (found !== undefined) return found;

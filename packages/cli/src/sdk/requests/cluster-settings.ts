@@ -1,10 +1,11 @@
+/** Parses the `KEY=VALUE` arguments of `cluster set`. */
 import { nearest } from '@n3x/core/base/near-miss';
 import { formatAddress, parseAddress } from '@n3x/core/model/network/ip';
 import { UsageError } from '../errors/usage-error.ts';
 import { parseChoice, STRATEGIES } from './choices.ts';
 import { parseDuration, parseSeconds } from './duration.ts';
 
-/** Numbers of voters that there may be. */
+/** The allowed numbers of voters. */
 const VOTERS = ['1', '3', '5', '7'] as const;
 /** Shortest and longest silence after which a voter is replaced, in seconds. */
 const REPLACE_AFTER_SECONDS = [5, 604_800] as const;
@@ -52,7 +53,7 @@ function parseLeaseTtl(text: string): number {
   return seconds;
 }
 
-/** 0 for none. */
+/** Parses a wait of up to one hour into seconds. 0 means no wait. */
 function parseWait(key: string, text: string): number {
   if (text === '0' || text === '0s') return 0;
   const seconds = parseSeconds(key, text);
@@ -72,7 +73,10 @@ function parseFenceMargin(text: string): number {
   return ms;
 }
 
-/** An address, or `none`. People write it with its prefix, which the hosts know themselves. */
+/**
+ * Parses an address, or `none` as the empty string. A prefix length such as `/24` is dropped, because the hosts know it
+ * themselves.
+ */
 function parseClusterAddress(text: string): string {
   if (text === 'none') return '';
   const address = parseAddress(text.replace(/\/\d+$/, ''));

@@ -1,11 +1,10 @@
-/** The flags of a drain. */
+/** Turns the flags of a drain into its API request. */
 import type { RouteBodyInput } from '@n3x/core/api/routes';
 import type { DrainMode } from '@n3x/core/model/host/drain';
 import { UsageError } from '../errors/usage-error.ts';
 import { parseSeconds } from './duration.ts';
 import { parseWholeNumber } from './number.ts';
 
-/** Flags of drains. */
 export interface DrainOptions {
   readonly deadline?: string;
   readonly parallel?: string;

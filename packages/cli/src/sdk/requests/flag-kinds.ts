@@ -1,4 +1,6 @@
-/** What the table of the flags of a VM is made of: where a value goes, and how its text is read. */
+/**
+ * The building blocks of the table of VM flags: which field of the spec a flag sets, and how its argument is parsed.
+ */
 import type { VmCreateRequest } from '@n3x/core/api/schemas';
 import { parseChoice } from './choices.ts';
 import type { PathBase } from './flake-reference.ts';
@@ -19,19 +21,20 @@ interface Parts {
 /** The fields that flags have set. */
 export type Fields = { [Part in keyof Parts]: Partial<Parts[Part]> };
 
-/** Reads one text. Throws `UsageError` that names the flag. */
+/** Parses one argument of a flag. Throws `UsageError` that names the flag. */
 type Parse<Value> = (flag: string, text: string, base: PathBase) => Value;
 
+/** The syntax that a flag accepts. */
 interface Form {
   readonly repeats?: true;
   readonly choices?: readonly string[];
-  /** Further words that it takes, but does not offer. */
+  /** Further values that the flag accepts, but does not offer. */
   readonly unlisted?: readonly string[];
-  /** The least and the most of a whole number. */
+  /** The minimum and maximum of a whole number. */
   readonly range?: readonly [number, number];
 }
 
-/** Reads all texts that a flag was given. */
+/** Parses the arguments from all uses of a flag into one value. */
 interface Reader<Value> extends Form {
   readonly read: (flag: string, texts: readonly string[], base: PathBase) => Value;
 }
@@ -58,7 +61,7 @@ export class VmFlag {
     this.name = this.long.slice(2).replace(/-./g, (part) => part.charAt(1).toUpperCase());
   }
 
-  /** It sets this field. The type checker compares the field with the reader. */
+  /** Declares the field that this flag sets. The type checker compares the field with the reader. */
   sets<Part extends keyof Parts, Field extends keyof Fields[Part] & string>(
     part: Part,
     field: Field,
@@ -71,50 +74,53 @@ export class VmFlag {
     return this.written(reader).at(...owner, field);
   }
 
-  /** The place of its setting in a spec. */
+  /** Declares the path of this flag's setting in a spec. */
   at(...path: readonly string[]): this {
     return Object.assign(this, { path });
   }
 
-  /** Whether it is repeatable, and its choices. */
+  /** Declares this flag's syntax: whether it is repeatable, and its choices. */
   written(form: Form): this {
     return Object.assign(this, { form });
   }
 
-  /** The words with which `vm update` removes its setting. A flag without a value has `false`, from its `--no-` form. */
+  /**
+   * Declares the values with which `vm update` removes this flag's setting. For a flag without a value that is `false`,
+   * from its `--no-` form.
+   */
   removedBy(...removes: readonly string[]): this {
     return Object.assign(this, { removes });
   }
 
-  /** It describes the guest, so it cannot go with a flake. */
+  /** Declares that this flag describes the guest, so it conflicts with `--flake`. */
   ofGuest(): this {
     return Object.assign(this, { inline: true });
   }
 }
 
-/** One value. */
+/** A reader for a flag with a single value. */
 export function one<Value>(parse: Parse<Value>): Reader<Value> {
   return { read: (flag, [text = ''], base) => parse(flag, text, base) };
 }
 
-/** A list with an item for each use of the flag. */
+/** A reader for a repeatable flag that gives one list item per use. */
 export function each<Item>(parse: Parse<Item>): Reader<Item[]> {
   return { repeats: true, read: (flag, texts, base) => texts.map((text) => parse(flag, text, base)) };
 }
 
-/** One value from all uses of the flag. */
+/** A reader for a repeatable flag that combines all uses into one value. */
 export function all<Value>(read: Reader<Value>['read']): Reader<Value> {
   return { repeats: true, read };
 }
 
-/** One of some words. It does not offer those that are also in `unlisted`. */
+/** A reader that accepts one of `words`. Those that are also in `unlisted` are accepted, but not offered. */
 export function oneOf<Word extends string>(words: readonly Word[], unlisted: readonly Word[] = []): Reader<Word> {
   const choices = words.filter((word) => !unlisted.includes(word));
   const parse: Parse<Word> = (flag, text) => unlisted.find((word) => word === text) ?? parseChoice(flag, text, choices);
   return { ...one(parse), choices, unlisted };
 }
 
-/** A whole number within `[least, most]`. */
+/** A reader for a whole number within the given bounds, both inclusive. */
 export function whole(least: number, most: number): Reader<number> {
   return { ...one((flag, text) => parseWholeNumber(flag, text, least, most)), range: [least, most] };
 }

@@ -15,7 +15,10 @@ export interface PathBase {
   readonly home: string | undefined;
   /** Whether the cluster is elsewhere. Then `path:/x` and `git+file:///x` need not exist here. */
   readonly isRemote?: boolean;
-  /** The flags come from a flake. No file of this machine counts, and Nix has put the content of files in place of their names. */
+  /**
+   * Set if the flags come from a flake. Local files are then never read: Nix has already replaced file names with their
+   * content.
+   */
   readonly withoutFiles?: true;
 }
 
@@ -25,7 +28,7 @@ export interface FlakeAttribute {
   readonly attribute: string | undefined;
 }
 
-/** Percent-encodes what may not stand in a URL, or in n3x's one-line files; `/` stays. */
+/** Percent-encodes the characters that are not allowed in a URL or in n3x's one-line files. `/` is kept. */
 function encodePath(path: string): string {
   return encodeURI(path).replaceAll(/[?#'`$&=]/g, (character) => {
     return `%${character.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`;
@@ -36,7 +39,10 @@ function isDirectory(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
 }
 
-/** A shell leaves `~` alone in quotes, which a reference with parameters needs. */
+/**
+ * Resolves a path and expands a leading `~`. The shell does not expand it inside quotes, which a reference with
+ * parameters needs.
+ */
 function absolutePath(path: string, { cwd, home }: PathBase): string {
   return resolve(cwd, home === undefined ? path : path.replace(/^~(?=\/|$)/, () => home));
 }
@@ -80,7 +86,10 @@ function explicitPath(flag: string, ref: string, base: PathBase): string {
   return `path:${encodePath(absolute)}${query === undefined ? '' : `?${query}`}`;
 }
 
-/** Nix takes a text without a scheme for a path, unless it begins like a name in the registry. */
+/**
+ * Whether Nix would treat `ref` as a path. It does so for anything without a scheme, unless that begins like a name in
+ * the registry.
+ */
 function isPath(ref: string): boolean {
   return /^[./~?]/.test(ref) || !(ref.includes(':') || /^[A-Za-z][\w-]*(?:[/?]|$)/.test(ref));
 }
@@ -89,14 +98,15 @@ function isPath(ref: string): boolean {
 const RELATIVE_URL = /^((?:git\+|hg\+|tarball\+)?file:)(?:\/\/(?=\.)|(?!\/))([^?]*)/;
 
 /**
- * Makes a reference without its attribute fit for any host: a path (`.`, `./x`, `/x`, `~/x`, `path:x`, `git+file:x`, each
- * also with parameters) becomes absolute, anything else stays as it is. Throws `UsageError` when a path leads nowhere.
+ * Makes a reference (without its attribute) usable on any host. A path (`.`, `./x`, `/x`, `~/x`, `path:x`,
+ * `git+file:x`, each also with parameters) becomes absolute, and anything else stays as it is. Throws `UsageError` if
+ * the path does not exist.
  */
 export function absoluteFlake(flag: string, ref: string, base: PathBase): string {
   if (ref === '') throw new UsageError(`${flag}: the flake reference is empty`);
   if (base.withoutFiles && (isPath(ref) || /^path:(?!\/)/.test(ref) || RELATIVE_URL.test(ref))) {
-    const wayOut = 'write .#NAME for this flake, or a reference like github:me/vms';
-    throw new UsageError(`${flag}: the path ${ref} means nothing on a host: ${wayOut}`);
+    const hint = 'write .#NAME for this flake, or a reference like github:me/vms';
+    throw new UsageError(`${flag}: the path ${ref} means nothing on a host: ${hint}`);
   }
   if (ref.startsWith('path:')) return explicitPath(flag, ref, base);
   if (isPath(ref)) {

@@ -13,7 +13,7 @@ export const IMAGE_SYSTEMS = {
   arm64: 'aarch64-linux',
 } as const;
 
-/** With the longest project, a name has room for this many characters. */
+/** The maximum length of a derived image name. This many characters still fit beside the longest project name. */
 const NAME_MAX = 31;
 
 /** `Win11_24H2.iso` becomes `win11-24h2-iso`. */
@@ -26,7 +26,10 @@ export function nameOfFile(file: string): string {
     .replace(/-$/, '');
 }
 
-/** The URL as a browser would ask for it. No error repeats it, because it may contain a password. */
+/**
+ * Checks the URL of an image, and returns it as a browser would request it. Errors never quote it, because it may
+ * contain a password. Throws `UsageError`.
+ */
 export function urlOf(text: string): string {
   const url = plainUrl(text);
   if (URL.canParse(url) && /^https?:\/\/[^#]+$/.test(url)) return url;

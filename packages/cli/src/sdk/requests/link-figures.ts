@@ -1,4 +1,7 @@
-/** The figures of a link profile as users write them. */
+/**
+ * Parses the flags of a link profile. Its "figures" are its numeric settings: delay, jitter, rate, loss, duplication
+ * and reordering.
+ */
 import { LINK_PROFILES, type LinkFigures } from '@n3x/core/model/host/link-profile';
 import { UsageError } from '../errors/usage-error.ts';
 
@@ -7,7 +10,10 @@ export type FigureFlags = {
   readonly [Flag in 'delay' | 'jitter' | 'rate' | 'loss' | 'duplicate' | 'reorder']?: string;
 };
 
-/** A kind of figure. `units` has the steps in each unit, and the limits are in steps. */
+/**
+ * How one kind of quantity is written. `units` gives the number of base units (such as microseconds) in each unit, and
+ * `limits` is in base units.
+ */
 interface Scale {
   readonly units: Readonly<Record<string, number>>;
   readonly limits: readonly [number, number];
@@ -22,7 +28,12 @@ const BITS: Scale = {
   expected: 'a rate from 8kbit to 10gbit, such as 20mbit',
 };
 
-function stepsOf(flags: FigureFlags, flag: keyof FigureFlags, { units, limits, expected }: Scale): number | undefined {
+/** Parses a flag into a whole number of base units. Returns undefined if the flag is absent. Throws `UsageError`. */
+function parseQuantity(
+  flags: FigureFlags,
+  flag: keyof FigureFlags,
+  { units, limits, expected }: Scale,
+): number | undefined {
   const text = flags[flag];
   if (text === undefined) return undefined;
   const [, number, unit = ''] = /^(\d+(?:\.\d+)?) ?(\D+)$/.exec(text.replace(/b\/s$/, 'bit').toLowerCase()) ?? [];
@@ -34,10 +45,10 @@ function stepsOf(flags: FigureFlags, flag: keyof FigureFlags, { units, limits, e
 
 /** Reads the flags. Throws `UsageError`. */
 export function linkFigures(flags: FigureFlags): LinkFigures {
-  const delay = stepsOf(flags, 'delay', MICROSECONDS) ?? 0;
-  const jitter = stepsOf(flags, 'jitter', MICROSECONDS) ?? 0;
-  const bits = stepsOf(flags, 'rate', BITS);
-  const reorderPermille = stepsOf(flags, 'reorder', PERMILLE) ?? 0;
+  const delay = parseQuantity(flags, 'delay', MICROSECONDS) ?? 0;
+  const jitter = parseQuantity(flags, 'jitter', MICROSECONDS) ?? 0;
+  const bits = parseQuantity(flags, 'rate', BITS);
+  const reorderPermille = parseQuantity(flags, 'reorder', PERMILLE) ?? 0;
   if (Object.keys(flags).length === 0)
     throw new UsageError('name at least one figure, such as --delay 40ms or --rate 20mbit');
   if (jitter > delay) throw new UsageError(`--jitter: "${flags.jitter}" is more than the delay: raise --delay`);
@@ -46,8 +57,8 @@ export function linkFigures(flags: FigureFlags): LinkFigures {
   return {
     latency: { minMs: (delay - jitter) / 1e3, maxMs, slowPermille: 0, slowMs: maxMs },
     bytesPerSecond: bits === undefined ? LINK_PROFILES.default.bytesPerSecond : Math.round(bits / 8),
-    lossPermille: stepsOf(flags, 'loss', PERMILLE) ?? 0,
-    duplicatePermille: stepsOf(flags, 'duplicate', PERMILLE) ?? 0,
+    lossPermille: parseQuantity(flags, 'loss', PERMILLE) ?? 0,
+    duplicatePermille: parseQuantity(flags, 'duplicate', PERMILLE) ?? 0,
     reorderPermille,
   };
 }

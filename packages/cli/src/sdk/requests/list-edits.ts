@@ -11,7 +11,7 @@ import { namesMac } from './network.ts';
 import { interfaceText } from './vm-flag-texts.ts';
 import { textsOf, VM_FLAGS } from './vm-flags.ts';
 
-/** A list with the flag that replaces it. */
+/** A list in a VM's spec. `row` is the entry of the flag table for the flag that replaces the whole list. */
 export type EditableList = VmList & { readonly row: VmFlag };
 
 export const EDITABLE_LISTS: readonly EditableList[] = VM_LISTS.map((list) => {
@@ -23,11 +23,12 @@ export const EDITABLE_LISTS: readonly EditableList[] = VM_LISTS.map((list) => {
 /** The order of these lists has no meaning, so a spec has them sorted. */
 const SORTED = ['secret', 'after'];
 
+/** Returns the arguments of `--add-NAME` or `--remove-NAME` for one list. */
 function editTexts(flags: object, verb: 'add' | 'remove', { row: { name } }: EditableList): string[] {
   return textsOf(flags, `${verb}${name.charAt(0).toUpperCase()}${name.slice(1)}`);
 }
 
-/** The given flags of this kind that describe the guest, as they are written. */
+/** Returns the names of the given `--add-NAME` and `--remove-NAME` flags that describe the guest. */
 export function listEditFlags(flags: object): string[] {
   return EDITABLE_LISTS.filter(({ row }) => row.inline).flatMap((list) =>
     (['add', 'remove'] as const).flatMap((verb) =>
@@ -40,25 +41,29 @@ function valueAt(value: unknown, path: readonly string[]): unknown {
   return path.reduce((part, key) => Reflect.get(Object(part), key), value);
 }
 
-/** Without `next`, the field goes. */
+/** Returns a copy of `value` with `next` at the path. If `next` is undefined, the field is removed. */
 function withValue(value: unknown, [field = '', ...rest]: readonly string[], next: unknown): unknown {
   const { [field]: old, ...others } = Object(value);
   const part = rest.length === 0 ? next : withValue(old, rest, next);
   return part === undefined ? others : { ...others, [field]: part };
 }
 
-/** Labels are a record, and their items are its entries. */
+/** Returns the items of a list. Labels are a record, and their items are its entries. */
 function itemsOf(list: unknown): unknown[] {
   return Array.isArray(list) ? list : Object.entries(list ?? {});
 }
 
+/** Parses one argument with the parser of the list's own flag, and returns the resulting items. */
 function parsedItems({ row }: EditableList, text: string, base: PathBase): unknown[] {
   const fields: Fields = { spec: {}, source: {}, boot: {}, placement: {}, health: {}, restart: {} };
   row.write?.(fields, [text], base);
   return itemsOf(valueAt({ ...fields.spec, source: fields.source, placement: fields.placement }, row.path));
 }
 
-/** Whether an item has everything that `asked` names. So `80` finds the port `8080:80`, and `home` its card with any MAC. */
+/**
+ * Whether an item has every field that `asked` names. For example, `80` matches the port `8080:80`, and `home` matches
+ * a NIC on that network with any MAC.
+ */
 function matches({ flag }: EditableList, item: unknown, asked: unknown): boolean {
   if (flag === 'ssh-key') return sshKeyIdentity(String(item)) === sshKeyIdentity(String(asked));
   if (typeof asked !== 'object') return item === asked;
@@ -66,7 +71,9 @@ function matches({ flag }: EditableList, item: unknown, asked: unknown): boolean
   return Object.entries(named).every(([field, value]) => Reflect.get(Object(item), field) === value);
 }
 
-/** The positions of the items that a text of `--remove-NAME` means. Throws `UsageError` if there are none. */
+/**
+ * Returns the indexes of the items that one argument of `--remove-NAME` selects. Throws `UsageError` if there are none.
+ */
 function positionsOf(list: EditableList, spec: VmSpec, vm: string, text: string, base: PathBase): number[] {
   const names = list.names(spec);
   const items = itemsOf(valueAt(spec, list.row.path));
@@ -76,19 +83,22 @@ function positionsOf(list: EditableList, spec: VmSpec, vm: string, text: string,
     if (asked.length > 0)
       found = items.flatMap((item, at) => (asked.some((one) => matches(list, item, one)) ? at : []));
   } catch (error) {
-    // The text is a wrong name then, and the refusal below lists the right ones.
+    // An argument that does not parse counts as an unknown name. The error below lists the valid names.
     if (!(error instanceof UsageError)) throw error;
   }
   if (list.flag === 'net' && found.length > 1) {
-    const wayOut = 'name the NICs that stay with --net, each with ,mac= from `n3xctl vm show`';
-    throw new UsageError(printable(`--remove-net: ${vm} has ${found.length} NICs on "${text}": ${wayOut}`));
+    const hint = 'name the NICs that stay with --net, each with ,mac= from `n3xctl vm show`';
+    throw new UsageError(printable(`--remove-net: ${vm} has ${found.length} NICs on "${text}": ${hint}`));
   }
   if (found.length > 0) return found;
   const has = names.length === 0 ? `it has no ${list.noun}` : `its ${list.noun} are ${names.join(', ')}`;
   throw new UsageError(printable(`--remove-${list.flag}: ${vm} has no "${text}": ${has}`));
 }
 
-/** A label, a share and a module have one value for each name, so the new one takes the place of the old one. */
+/**
+ * Adds an item, unless a matching one exists. Labels, shares and modules are unique by name, so a new one replaces an
+ * old one with its name.
+ */
 function withItem(list: EditableList, items: readonly unknown[], added: unknown): unknown[] {
   if (items.some((item) => matches(list, item, added))) return [...items];
   const nameOf = (item: unknown): unknown => (Array.isArray(item) ? item[0] : valueAt(item, ['name']));
@@ -96,20 +106,23 @@ function withItem(list: EditableList, items: readonly unknown[], added: unknown)
   return at < 0 ? [...items, added] : items.with(at, added);
 }
 
-/** The items of a text of `--add-NAME`. Throws `UsageError`. */
+/** Parses one argument of `--add-NAME` into items. Throws `UsageError`. */
 function itemsToAdd(list: EditableList, text: string, base: PathBase): unknown[] {
   if (text === 'none')
     throw new UsageError(`--add-${list.flag}: "none" adds nothing: --remove-${list.flag} takes an item away`);
   return parsedItems(list, text, base);
 }
 
-/** A guest knows its cards by their order and their MACs. So an added card takes the place of a removed one, and its chosen MAC. */
-function inPlaceOf(removed: unknown, card: unknown, text: string): unknown {
+/**
+ * Gives an added NIC the MAC of the removed NIC that it replaces, unless `text` names a MAC. A guest identifies its
+ * NICs by their order and their MACs.
+ */
+function inheritMac(removed: unknown, card: unknown, text: string): unknown {
   return namesMac(text) ? card : withValue(card, ['mac'], valueAt(removed, ['mac']));
 }
 
-/** Another given flag that writes the same list. */
-function rivalOf({ flag, row }: EditableList, flags: object): string | undefined {
+/** Returns another given flag that writes the same list, if there is one. */
+function conflictingFlag({ flag, row }: EditableList, flags: object): string | undefined {
   if (textsOf(flags, row.name).length > 0) return row.long;
   if (flag === 'require' && textsOf(flags, 'zone').length > 0) return '--zone';
   if (flag === 'ssh-key' && Reflect.get(flags, 'ssh') === false) return '--no-ssh';
@@ -117,7 +130,10 @@ function rivalOf({ flag, row }: EditableList, flags: object): string | undefined
   return row.inline && textsOf(flags, 'flake').length > 0 ? '--flake' : undefined;
 }
 
-/** Ports need a card that n3x can forward them to. A VM that has cards gets no further one unasked. Throws `UsageError`. */
+/**
+ * Makes sure that forwarded ports have a NIC to go to. A VM without NICs gets a user-mode NIC. If the VM has only
+ * unsuitable NICs, this throws `UsageError` instead of adding one unasked.
+ */
 function withPortCard(spec: unknown, before: VmSpec, vm: string, flags: object): unknown {
   const flag = textsOf(flags, 'addForward').length > 0 ? '--add-forward' : '--forward';
   const isAsked = flag === '--add-forward' || textsOf(flags, 'forward').some((text) => text !== 'none');
@@ -128,7 +144,7 @@ function withPortCard(spec: unknown, before: VmSpec, vm: string, flags: object):
   const takesPorts = (card: unknown) =>
     valueAt(card, ['type']) === 'user' ||
     (valueAt(card, ['type']) === 'tap' && valueAt(card, ['network']) !== undefined && !valueAt(card, ['routed']));
-  // The schema refuses cards that the same command names.
+  // If this command also changes the NICs, the schema refuses unsuitable ones later.
   if (cards.some(takesPorts) || ['net', 'addNet', 'removeNet'].some((name) => textsOf(flags, name).length > 0))
     return spec;
   const more = before.source.hypervisor === 'qemu' ? 'user' : 'NETWORK';
@@ -141,8 +157,8 @@ function withPortCard(spec: unknown, before: VmSpec, vm: string, flags: object):
 }
 
 /**
- * `changed` with the items that the flags add and remove. `before` is the spec that it was made from. The result is still to
- * be checked. Throws `UsageError` that names the flag.
+ * Applies the `--add-NAME` and `--remove-NAME` flags to `changed`, which was derived from the spec `before`. The result
+ * is not validated yet. Throws `UsageError` that names the flag.
  */
 export function withListEdits(changed: unknown, before: VmSpec, vm: string, flags: object, base: PathBase): unknown {
   let spec = changed;
@@ -151,16 +167,16 @@ export function withListEdits(changed: unknown, before: VmSpec, vm: string, flag
     const added = editTexts(flags, 'add', list);
     const removed = editTexts(flags, 'remove', list);
     if (added.length + removed.length === 0) continue;
-    const rival = rivalOf(list, flags);
+    const rival = conflictingFlag(list, flags);
     if (rival !== undefined)
       throw new UsageError(`--${added.length > 0 ? 'add' : 'remove'}-${flag} cannot go with ${rival}: leave one out`);
-    const gone = removed.flatMap((text) => positionsOf(list, before, vm, text, base));
+    const removedIndexes = removed.flatMap((text) => positionsOf(list, before, vm, text, base));
     const old = valueAt(before, row.path);
     const rest = [...added];
     const kept = itemsOf(old).flatMap((item, at) => {
-      if (!gone.includes(at)) return [item];
+      if (!removedIndexes.includes(at)) return [item];
       const text = flag === 'net' ? rest.shift() : undefined;
-      return text === undefined ? [] : itemsToAdd(list, text, base).map((card) => inPlaceOf(item, card, text));
+      return text === undefined ? [] : itemsToAdd(list, text, base).map((card) => inheritMac(item, card, text));
     });
     const items = rest
       .flatMap((text) => itemsToAdd(list, text, base))

@@ -1,6 +1,6 @@
 /**
- * The readers of flags that look at this machine's files. The web page shares the code for all other flags. Its bundle gets
- * `browser-input.ts` in place of this file, by the field `browser` of package.json.
+ * The flag parsers that read this machine's files. The web UI shares the code for all other flags, but its bundle gets
+ * `browser-input.ts` in place of this file, through the field `browser` of package.json.
  */
 export { absoluteFlake, parseFlake, parseWholeFlake } from './flake-reference.ts';
 export { parseModule } from './guest-module.ts';

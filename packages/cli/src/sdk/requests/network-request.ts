@@ -1,4 +1,4 @@
-/** The flags of `network create` and `network set` put together into the requests they mean. */
+/** Turns the flags of `network create` and `network set` into API requests. */
 import type { RouteBody } from '@n3x/core/api/routes';
 import { describeIssues } from '@n3x/core/model/issues';
 import { FAMILIES, type Family, parseRange } from '@n3x/core/model/network/ip';
@@ -28,14 +28,14 @@ export interface NetworkFlags {
   readonly mtu?: string;
 }
 
-/** In place of a gateway's address: a router has the first address of the subnet. */
+/** The value of `--gateway` that means: an existing router has the first address of the subnet. */
 const EXTERNAL = 'external';
 
 function holdSeconds(text: string): number {
   return /^0[a-z]*$/.test(text) ? 0 : parseSeconds('--hold', text);
 }
 
-/** The addresses of one IP version. Throws `UsageError` for a text that is no address. */
+/** Returns the addresses and ranges that belong to one IP version. Throws `UsageError` for an entry that is neither. */
 function ofFamily(flag: string, texts: readonly string[] | undefined, family: Family): string[] {
   return (texts ?? []).filter((text) => {
     const range = parseRange(text);
@@ -88,12 +88,14 @@ function bridgeOf(flags: NetworkFlags): NetworkLink | undefined {
   };
 }
 
-/** How hosts connect the guests; undefined when they do not. */
+/**
+ * Returns the VLAN or VXLAN link over which the hosts connect the guests, or undefined for a network without a link.
+ */
 function linkOf({ vxlan, vlan, mtu, gateway }: NetworkFlags): NetworkLink | undefined {
   const size = mtu === undefined ? {} : { mtu: parseWholeNumber('--mtu', mtu, ...MTU_RANGE) };
   if (vlan !== undefined) {
     if (vxlan !== undefined) throw new UsageError('a network has either --vlan or --vxlan: leave one out');
-    // Whoever names a gateway on a VLAN means a router that is there.
+    // On a VLAN, any `--gateway` refers to an existing router.
     return {
       vlan: parseVlan(vlan),
       ...size,
@@ -177,8 +179,11 @@ export async function networkRequest(name: string, flags: NetworkFlags): Promise
   throw new UsageError(`${flagOf(issue?.steps ?? [])}: ${issue?.message ?? 'invalid'}`);
 }
 
-/** A list that replaces another; `none` alone empties it. */
-function replacement(flag: string, texts: readonly string[] | undefined): string[] | undefined {
+/**
+ * Parses the values of a flag that replaces a list. A single `none` gives an empty list, and an absent flag gives
+ * undefined.
+ */
+function parseReplacementList(flag: string, texts: readonly string[] | undefined): string[] | undefined {
   if (texts === undefined) return undefined;
   if (!texts.includes('none')) return [...texts];
   if (texts.length > 1) throw new UsageError(`${flag}: "none" cannot go with other values`);
@@ -198,12 +203,12 @@ export async function networkChanges(name: string, flags: NetworkFlags): Promise
       `--mtu: guests get the MTU only when they join a network, so ${sameNetworkAdvice(name, `--mtu ${mtu}`)}`,
     );
   }
-  const lasting = (['ipv4', 'ipv6', 'vxlan', 'bridge'] as const).find((flag) => flags[flag] !== undefined);
-  if (lasting !== undefined)
-    throw new UsageError(`--${lasting}: this setting of ${name} cannot change: ${otherNetworkAdvice(name)}`);
-  const gateways = replacement('--gateway', flags.gateway);
-  const dns = replacement('--dns', flags.dns);
-  const exclude = replacement('--exclude', flags.exclude);
+  const immutable = (['ipv4', 'ipv6', 'vxlan', 'bridge'] as const).find((flag) => flags[flag] !== undefined);
+  if (immutable !== undefined)
+    throw new UsageError(`--${immutable}: this setting of ${name} cannot change: ${otherNetworkAdvice(name)}`);
+  const gateways = parseReplacementList('--gateway', flags.gateway);
+  const dns = parseReplacementList('--dns', flags.dns);
+  const exclude = parseReplacementList('--exclude', flags.exclude);
   const rules = parseRules(flags.allow);
   const changes: NetworkChanges = {
     ...(rules === undefined ? {} : { rules, ...(flags.force && { force: true }) }),

@@ -10,7 +10,7 @@ type Ports = NonNullable<NetworkRule['ports']>[number];
 const OUTSIDE = 'outside:';
 const FORM = 'from=VMS, to=VMS or port=PORT, for example from=label:role=web';
 
-function parseWho(where: string, text: string): GuestSelector {
+function parseSelector(where: string, text: string): GuestSelector {
   const [, kind, name = ''] = /^(vm|project):(.*)$/.exec(text) ?? [];
   if (kind === 'vm') return { vm: vmNameIn(DEFAULT_PROJECT, name) };
   if (kind === 'project') return { project: name };
@@ -32,8 +32,10 @@ function parsePorts(where: string, text: string): Ports {
   };
 }
 
-/** VMs that fit both. */
-function both(where: string, a: GuestSelector, b: GuestSelector): GuestSelector {
+/**
+ * Combines two selectors into one for the VMs that match both. Throws `UsageError` if both set the same field or label.
+ */
+function intersect(where: string, a: GuestSelector, b: GuestSelector): GuestSelector {
   const labels = { ...a.labels, ...b.labels };
   const twice = Object.keys(b.labels ?? {}).find((key) => a.labels?.[key] !== undefined);
   if (twice !== undefined || (a.vm && b.vm) || (a.project && b.project)) {
@@ -51,9 +53,9 @@ export function parseRule(where: string, text: string): NetworkRule {
     const [, key, value = ''] = /^(from|to|port)=(.+)$/.exec(part) ?? [];
     if (key === undefined) throw new UsageError(`${where}: "${part}" is not ${FORM}`);
     if (key === 'port') rule.ports.push(parsePorts(where, value));
-    else if (key === 'from') rule.from = both(where, rule.from, parseWho(where, value));
+    else if (key === 'from') rule.from = intersect(where, rule.from, parseSelector(where, value));
     else if (value.startsWith(OUTSIDE)) outsides.push(value.slice(OUTSIDE.length));
-    else rule.to = both(where, rule.to, parseWho(where, value));
+    else rule.to = intersect(where, rule.to, parseSelector(where, value));
   }
   const { from, to, ports } = rule;
   const [outside, second] = outsides;
@@ -61,7 +63,10 @@ export function parseRule(where: string, text: string): NetworkRule {
   return { from, to, ...(outside === undefined ? {} : { outside }), ...(ports.length === 0 ? {} : { ports }) };
 }
 
-/** The rules; null for `any`, which removes them. Throws `UsageError`. */
+/**
+ * Parses the values of `--allow`. Returns null for `any`, which removes the rules, and an empty list for `none`. Throws
+ * `UsageError`.
+ */
 export function parseRules(texts: readonly string[] | undefined): NetworkRule[] | null | undefined {
   if (texts === undefined) return undefined;
   const [first] = texts;

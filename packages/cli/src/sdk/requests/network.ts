@@ -1,3 +1,4 @@
+/** Parses the network flags of a VM: `--net`, `--network` and `--forward`. */
 import { pairInterfaces } from '@n3x/core/model/network/interface-pairs';
 import { parseAddress } from '@n3x/core/model/network/ip';
 import { macProblem, plainMac } from '@n3x/core/model/network/mac';
@@ -13,7 +14,9 @@ export type InterfaceInput = NonNullable<InlineInput['interfaces']>[number];
 /** A forwarded port as the API takes it. */
 export type ForwardInput = NonNullable<InlineInput['forwards']>[number];
 
-/** A network with such a name needs `network=`. */
+/**
+ * Values of `--net` that are not network names. A network with one of these names must be written as `network=NAME`.
+ */
 const KEYWORDS = ['user', 'tap', 'bridge', 'macvtap', 'none'];
 /** With `mac=auto`, n3x chooses. */
 const AUTO_MAC = 'auto';
@@ -24,7 +27,7 @@ interface NetworkOptions extends Partial<NetworkChoice> {
   readonly mac?: string;
 }
 
-/** Reads `network=NAME`, `address=IP`, once for each version, `mac=MAC` and `routed`. Throws `UsageError`. */
+/** Reads `network=NAME`, `address=IP` (once per IP version), `mac=MAC` and `routed`. Throws `UsageError`. */
 function parseOptions(flag: string, options: readonly string[]): NetworkOptions {
   const found: { network?: string; ipv4?: string; ipv6?: string; mac?: string; routed?: true } = {};
   const once = (field: keyof typeof found, text: string): void => {
@@ -84,7 +87,7 @@ export function parseInterface(text: string): InterfaceInput {
   );
 }
 
-/** Reads `NAME[,address=IP]`: a network that a flake of the user's has addresses of. Throws `UsageError`. */
+/** Reads `NAME[,address=IP]`: a network from which a VM with its own flake gets addresses. Throws `UsageError`. */
 export function parseNetworkChoice(text: string): NetworkChoice {
   const [network = '', ...options] = text.split(',');
   const { routed, mac, network: twice, ...addresses } = parseOptions('--network', options);
@@ -119,25 +122,26 @@ export function parseForward(text: string): ForwardInput {
   };
 }
 
-/** Reads all values of `--net`: interfaces, or the one word that says that there are none. Throws `UsageError`. */
+/** Reads all values of `--net`: interfaces, or a single `none`. Throws `UsageError`. */
 export function parseInterfaces(flag: string, texts: readonly string[]): InterfaceInput[] {
   if (!texts.includes('none')) return texts.map(parseInterface);
   if (texts.length > 1) throw new UsageError(`${flag}: none cannot go with other interfaces`);
   return [];
 }
 
-/** Whether a value of `--net` decides about its MAC. */
+/** Whether a value of `--net` has a `mac=` option. */
 export function namesMac(text: string): boolean {
   return text.includes(',mac=');
 }
 
 /**
- * The interfaces of `texts`, with their chosen MACs, on which guests and DHCP servers depend. An interface that replaces
- * another one at its position gets the MAC of that one.
+ * Parses the values of `--net` for an update, and carries over the MACs in `before`, because guests and DHCP servers
+ * depend on them. An interface that replaces another at the same position inherits its MAC.
  */
 export function withKeptMacs(before: readonly InterfaceInput[], texts: readonly string[]): InterfaceInput[] {
   const all = parseInterfaces('--net', texts);
-  // Nobody outside sees the MAC of user networking, so that one stays at its position.
+  // The MAC of user networking is invisible outside the VM, so it stays with the position instead of following the
+  // interface.
   const pairs = pairInterfaces(before, all).map((from, at) => (all[at]?.type === 'user' ? undefined : from));
   return all.map((one, at) => {
     const mac = before[pairs[at] ?? (pairs.includes(at) ? -1 : at)]?.mac;

@@ -1,4 +1,7 @@
-/** The pending changes of a VM: their texts, and the requests that keep, apply or drop them. */
+/**
+ * Describes the pending changes of a VM (updates that have not taken effect yet), and builds the spec that reverts
+ * them.
+ */
 import type { VmView } from '@n3x/core/api/schemas';
 import { FENCE_FIELDS, fieldWord, withFieldsOf } from '@n3x/core/model/pending/pending';
 import type { VmSpec } from '@n3x/core/model/vm/vm';
@@ -7,10 +10,10 @@ import type { VmFlag } from './flag-kinds.ts';
 import { presentTexts } from './vm-flag-texts.ts';
 import { VM_FLAGS } from './vm-flags.ts';
 
-type Waiting = Pick<VmView, 'name' | 'spec' | 'pending'>;
+type VmWithPending = Pick<VmView, 'name' | 'spec' | 'pending'>;
 
 export interface PendingChange {
-  /** The word that `vm revert` takes. */
+  /** The name of the change, as `vm revert` takes it. */
   readonly name: string;
   /** The flag that sets it, if there is just one. */
   readonly flag?: VmFlag | undefined;
@@ -19,8 +22,10 @@ export interface PendingChange {
   readonly waitsFor: 'start' | 'fence';
 }
 
+/** Returns the flags that set this field of the spec, or a field below it. */
 const flagsOf = (field: string) => VM_FLAGS.filter(({ path }) => `${path.join('.')}.`.startsWith(`${field}.`));
 
+/** Describes how one field differs between two specs, in the terms of its flags. */
 function changeText(before: VmSpec, after: VmSpec, field: string): string {
   const sourceFlags = field.startsWith('source.') && before.source.kind === 'flake' ? ['flake', 'network'] : [];
   const own = flagsOf(field);
@@ -37,7 +42,7 @@ function changeText(before: VmSpec, after: VmSpec, field: string): string {
 }
 
 /** The pending changes of a VM, apart from its new volumes. */
-export function pendingChanges({ spec, pending }: Waiting): PendingChange[] {
+export function pendingChanges({ spec, pending }: VmWithPending): PendingChange[] {
   return (pending?.fields ?? []).map((field) => ({
     name: fieldWord(field),
     flag: flagsOf(field).length === 1 ? flagsOf(field)[0] : undefined,
@@ -46,8 +51,8 @@ export function pendingChanges({ spec, pending }: Waiting): PendingChange[] {
   }));
 }
 
-/** A line for everything that waits. */
-export function pendingLines(vm: Waiting & Pick<VmView, 'power'>): string[] {
+/** Returns one line per pending change or new volume, followed by the obstacle or by how to apply them, if needed. */
+export function pendingLines(vm: VmWithPending & Pick<VmView, 'power'>): string[] {
   const { name, pending, power } = vm;
   const changes = pendingChanges(vm);
   const lines = [
@@ -61,14 +66,17 @@ export function pendingLines(vm: Waiting & Pick<VmView, 'power'>): string[] {
   return needsStart ? [...lines, `apply with \`n3xctl vm ${verb} ${name}\`${drop}`] : lines;
 }
 
-/** The spec without the pending changes with these names or flags, or without any. Throws `UsageError`. */
-export function revertedSpec(vm: Waiting, names: readonly string[]): VmSpec {
+/**
+ * Returns the spec without the pending changes that `names` selects, by name or by flag. An empty `names` drops them
+ * all. Throws `UsageError`.
+ */
+export function revertedSpec(vm: VmWithPending, names: readonly string[]): VmSpec {
   const { spec, pending } = vm;
   const fields = pending?.fields ?? [];
   const named = names.flatMap((name) => {
     const isMeant = (field: string) =>
       fieldWord(field) === name || flagsOf(field).some(({ long }) => long === `--${name}`);
-    // Neither of these can wait without the other.
+    // The fencing fields can only be pending together, so they are reverted together.
     if (fields.some((field) => isMeant(field) && FENCE_FIELDS.includes(field))) return FENCE_FIELDS;
     if (fields.some(isMeant)) return fields.filter(isMeant);
     if (pending?.volumes?.includes(name))

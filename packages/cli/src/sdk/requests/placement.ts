@@ -1,4 +1,4 @@
-/** Parsers for the flags of a VM about hosts. Each throws `UsageError` that names the flag. */
+/** Parsers for the placement and failover flags of a VM. Each throws `UsageError` that names the flag. */
 
 import { UsageError } from '../errors/usage-error.ts';
 import { DOMAINS, parseChoice } from './choices.ts';

@@ -1,13 +1,17 @@
+/** Parses the probes of a VM, such as `tcp:22` or `command:PROGRAM`. */
 import { withoutSecrets } from '@n3x/core/base/url-secrets';
 import type { VmSpecInput } from '@n3x/core/model/vm/vm';
 import { UsageError } from '../errors/usage-error.ts';
 import { PROBE_FORMS } from './choices.ts';
 import { parsePort } from './network.ts';
 
-/** One question to a guest, as the API takes it. */
+/** A probe as the API takes it. */
 export type ProbeInput = NonNullable<VmSpecInput['readiness']>;
 
-/** Words between blanks, or a JSON array where a word has blanks or quotes. Throws `UsageError`. */
+/**
+ * Splits a command into its arguments, at whitespace. A JSON array allows arguments with spaces or quotes. Throws
+ * `UsageError`.
+ */
 export function parseWords(flag: string, text: string): string[] {
   const wrong = (why: string) =>
     new UsageError(

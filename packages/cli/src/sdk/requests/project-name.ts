@@ -1,10 +1,10 @@
 /**
- * Names of VMs as users write them and as the API takes them. They repeat a little of the model's `vm-name.ts`, so that
- * start-up need not load the schemas; a test holds the two together.
+ * Converts VM names between the user's form and the API's form. This duplicates part of the model's `vm-name.ts`, so
+ * that start-up need not load the schemas; a test compares the two.
  */
 import { UsageError } from '../errors/usage-error.ts';
 
-/** The project that VMs belong to when nothing else is said. */
+/** The project of VMs for which no project is named. */
 export const DEFAULT_PROJECT = 'default';
 
 const PROJECT = /^[a-z](?:[a-z0-9-]{0,29}[a-z0-9])?$/;

@@ -1,4 +1,4 @@
-/** Settings of a project as they are written: `vcpu=8 memory=4G..16G strategy=least-available disk-`. */
+/** Parses the settings of a project, such as `vcpu=8 memory=4G..16G strategy=least-available disk-`. */
 import { nearest } from '@n3x/core/base/near-miss';
 import type { QuotaChanges, QuotaResource, Quotas } from '@n3x/core/model/project/project';
 import { UsageError } from '../errors/usage-error.ts';
@@ -57,29 +57,29 @@ export function parseProjectSettings(texts: readonly string[]): ProjectSettingsC
   const seen = new Set<string>();
   for (const text of texts) {
     const equals = text.indexOf('=');
-    const takesAway = equals < 0 && text.endsWith('-');
-    const key = takesAway ? text.slice(0, -1) : equals < 0 ? text : text.slice(0, equals);
+    const isRemoval = equals < 0 && text.endsWith('-');
+    const key = isRemoval ? text.slice(0, -1) : equals < 0 ? text : text.slice(0, equals);
     if (!KEYS.includes(key)) {
       const near = nearest(key, KEYS);
       const hint = near === undefined ? `the settings are ${KEYS.join(', ')}` : `did you mean ${near}?`;
       throw new UsageError(`"${key}" is not a project setting: ${hint}`);
     }
-    if (equals < 0 && !takesAway) throw new UsageError(`"${text}" has no value: write ${key}=VALUE or ${key}-`);
+    if (equals < 0 && !isRemoval) throw new UsageError(`"${text}" has no value: write ${key}=VALUE or ${key}-`);
     if (seen.has(key)) throw new UsageError(`"${key}" is given twice`);
     seen.add(key);
     const value = text.slice(equals + 1);
     const resource = RESOURCES[key];
-    if (resource === undefined) strategy = takesAway ? null : parseChoice('strategy', value, STRATEGIES);
-    else quotas[resource] = takesAway ? { guaranteed: null, maximum: null } : parseQuota(key, value);
+    if (resource === undefined) strategy = isRemoval ? null : parseChoice('strategy', value, STRATEGIES);
+    else quotas[resource] = isRemoval ? { guaranteed: null, maximum: null } : parseQuota(key, value);
   }
   return { quotas, ...(strategy === undefined ? {} : { strategy }) };
 }
 
 /** Settings of a new project. Throws `UsageError`, also for `KEY-`. */
 export function parseNewProject(texts: readonly string[]): { quotas: Quotas; strategy?: Strategy } {
-  const away = texts.find((text) => text.endsWith('-') && !text.includes('='));
+  const removal = texts.find((text) => text.endsWith('-') && !text.includes('='));
   const { quotas: changes, strategy } = parseProjectSettings(texts);
-  if (away !== undefined) throw new UsageError(`"${away}": a new project has no settings to remove`);
+  if (removal !== undefined) throw new UsageError(`"${removal}": a new project has no settings to remove`);
   const quotas: { [resource in QuotaResource]?: { guaranteed?: number; maximum?: number } } = {};
   for (const resource of Object.values(RESOURCES)) {
     const { guaranteed, maximum } = changes[resource] ?? {};

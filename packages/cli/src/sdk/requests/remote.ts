@@ -1,10 +1,11 @@
+/** Checks the settings for reaching a remote cluster: URLs, pins, API keys and CA files. */
 import { parseKey } from '@n3x/core/api/key-text';
 import { describeError } from '@n3x/core/base/errors';
 import { decodeLoosely } from '@n3x/core/base/text-file';
 import { UsageError } from '../errors/usage-error.ts';
 import { readSmallFile } from './small-file.ts';
 
-/** No part can become an option of ssh, or mean something to the shell on the host. */
+/** Strict enough that no part can become an option of ssh, or be interpreted by the shell on the host. */
 const SSH_URL = /^ssh:\/\/(\w[\w.-]*@)?(\w[\w.-]*|\[[\da-fA-F:.]+\])(:\d+)?(\/[\w.-]+)*$/;
 const HTTPS_URL = /^https:\/\/[^/@?#\s\p{Cc}]+(\/[^?#\s\p{Cc}]*)?$/u;
 

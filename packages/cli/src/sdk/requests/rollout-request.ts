@@ -1,4 +1,4 @@
-/** The flags of `rollout plan` and `rollout start` put together into the request they mean. */
+/** Turns the flags of `rollout plan` and `rollout start` into an API request. */
 import type { RouteBodyInput } from '@n3x/core/api/routes';
 import { withoutSecrets } from '@n3x/core/base/url-secrets';
 import type { FollowSettings } from '@n3x/core/model/follow/follow';
@@ -14,7 +14,7 @@ import { parseWords } from './probe.ts';
 
 type Request = RouteBodyInput<'createRollout'>;
 
-/** Flags that say which hosts go, and how carefully. A follow has them too. */
+/** Flags that select the hosts to update, and set how cautiously. A follow has them too. */
 export interface RolloutRuleFlags {
   readonly select?: readonly string[];
   readonly canary?: string;
@@ -47,7 +47,7 @@ const DAY_SECONDS = 86_400;
 /** How a health check of a host is written. */
 const CHECK_FORMS = 'unit:NAME, http://HOST[:PORT]/PATH, command:PROGRAM [ARGUMENT...]';
 
-/** Reads a number of hosts, or a share of them. Throws `UsageError`. */
+/** Reads a number of hosts, or a percentage of them. Throws `UsageError`. */
 function parseShare(flag: string, text: string): number | string {
   if (/^(?:[1-9]\d?|100)%$/.test(text)) return text;
   if (/^[1-9]\d{0,3}$/.test(text) && Number(text) <= HOSTS_MAX) return Number(text);

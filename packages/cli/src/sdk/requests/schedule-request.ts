@@ -1,4 +1,4 @@
-/** The flags of a backup schedule. */
+/** Turns the flags of a backup schedule into API requests. */
 import type { RouteBodyInput } from '@n3x/core/api/routes';
 import { parseDurationMs } from '@n3x/core/model/duration';
 import { parseRetention, type Retention } from '@n3x/core/model/snapshot/retention';
@@ -6,7 +6,7 @@ import { plainTime } from '@n3x/core/model/spellings';
 import { UsageError } from '../errors/usage-error.ts';
 import { parseLabels } from './labels.ts';
 
-/** The flags for the copy, the checks and the tests. `false` turns one off. */
+/** The flags for copying, verifying and testing backups. `false` turns one off. */
 type MaintenanceFlags = Readonly<Partial<Record<'copyTo' | 'verify' | 'test', string | false | undefined>>>;
 
 /** Flags of a schedule, as written. */

@@ -1,4 +1,4 @@
-/** Reads a file that a flag names, without filling the memory if that is a disk image by mistake. */
+/** Reads a file that a flag names. The size is limited, because the user may name a disk image by mistake. */
 import { closeSync, openSync, readSync } from 'node:fs';
 import { describeError } from '@n3x/core/base/errors';
 import { decodeText } from '@n3x/core/base/text-file';
@@ -6,13 +6,16 @@ import { UsageError } from '../errors/usage-error.ts';
 
 const BYTES_MAX = 1_048_576;
 
-/** At most `most` bytes from the start of a file, a pipe, or for 0 standard input. Throws the system's error. */
-export function readStart(file: string | 0, most: number): Buffer {
-  const bytes = Buffer.alloc(most);
+/**
+ * Reads up to the given number of bytes from the start of a file or a pipe. File 0 is standard input. Throws the
+ * system's error.
+ */
+export function readStart(file: string | 0, maxBytes: number): Buffer {
+  const bytes = Buffer.alloc(maxBytes);
   const fd = file === 0 ? file : openSync(file, 'r');
   try {
     let length = 0;
-    for (let got = 1; got > 0 && length < most; length += got) got = readSync(fd, bytes, { offset: length });
+    for (let got = 1; got > 0 && length < maxBytes; length += got) got = readSync(fd, bytes, { offset: length });
     return bytes.subarray(0, length);
   } finally {
     if (file !== 0) closeSync(fd);

@@ -9,7 +9,7 @@ import { UsageError } from '../errors/usage-error.ts';
 import type { PathBase } from './flake-reference.ts';
 import { readSmallFile } from './small-file.ts';
 
-/** How long, in ms, the agent may take. */
+/** Time limit in ms for asking ssh-agent. */
 const AGENT_MS = 3_000;
 
 /** Reads the values of `--ssh-key`: a public key, or the name of its file. Throws `UsageError`. */
@@ -17,6 +17,9 @@ export function parseSshKeys(values: readonly string[], base: PathBase): string[
   return sshKeysIn(values.map((value) => keyText(value, base)).join('\n'));
 }
 
+/**
+ * Returns `value` if it is a public key, and otherwise the content of the key file that it names. Throws `UsageError`.
+ */
 function keyText(value: string, base: PathBase): string {
   if (parseSshKey(value) !== undefined) return value;
   if (base.withoutFiles || /^(ssh-|ecdsa-|sk-)\S* /.test(value.trim())) {
@@ -38,7 +41,7 @@ function keyText(value: string, base: PathBase): string {
   }
   if (text.startsWith('PuTTY-User-Key-File'))
     throw new UsageError(`--ssh-key: ${path} is a private key of PuTTY: give the output of \`puttygen -L ${path}\``);
-  // A key with options gets the message about its line.
+  // A key with options passes this check, and gets the more precise error below.
   if (!text.split('\n').some((line) => !line.trimStart().startsWith('#') && containsSshKey(line)))
     throw new UsageError(`--ssh-key: ${path} contains no ssh public key`);
   const lines = text.split('\n').map((line) => line.trim());
@@ -65,7 +68,7 @@ function publicKeyFiles(directory: string): string {
     const names = readdirSync(directory).filter((name) => /^id_.*\.pub$/.test(name));
     for (const name of names.sort()) texts.push(decodeLoosely(readSmallFile(join(directory, name))));
   } catch (error) {
-    // Without the directory, or the right to read a file, there are as many as were read.
+    // If the directory is missing or a file is unreadable, return the keys that were read so far.
     if (!(error instanceof Error && 'code' in error)) throw error;
   }
   return texts.join('\n');
@@ -73,7 +76,7 @@ function publicKeyFiles(directory: string): string {
 
 function agentKeys(env: Readonly<Record<string, string | undefined>>): Promise<string> {
   return new Promise((done) => {
-    // It ends with 1 when the agent has no keys, and with 2 when there is no agent.
+    // ssh-add exits with 1 when the agent has no keys, and with 2 when there is no agent.
     execFile('ssh-add', ['-L'], { env: { ...env }, timeout: AGENT_MS }, (error, output) =>
       done(error === null ? output : ''),
     );

@@ -8,6 +8,7 @@ import { readStart, textOf } from './small-file.ts';
 
 /** Reads the file of `--user-data`, which may be a pipe. Throws `UsageError`. */
 export function readUserData(flag: string, file: string, { cwd, withoutFiles }: PathBase): string {
+  // When the flags come from a flake, `file` already holds the content.
   if (withoutFiles) return file;
   let bytes: Buffer;
   try {

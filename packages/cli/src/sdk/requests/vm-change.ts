@@ -20,21 +20,25 @@ import { DISK_MOUNT, parseDisk, type VolumeInput } from './volume.ts';
 type Spec = import('@n3x/core/api/schemas').VmView['spec'];
 type SpecInput = import('@n3x/core/api/schemas').VmCreateRequest['spec'];
 
-function describesGuest(flags: VmFlags): string[] {
+/** Returns the names of the given flags that describe the guest. */
+function givenGuestFlags(flags: VmFlags): string[] {
   return [...guestFlags(flags), ...(flags.ssh === false ? ['--no-ssh'] : [])];
 }
 
-/** Separates the flags that set something from the settings that others remove, as in `--host any`. Throws `UsageError`. */
+/**
+ * Splits off the flags that remove a setting, such as `--host any`. Returns the remaining flags, and the spec paths to
+ * remove. Throws `UsageError`.
+ */
 function splitRemovals(given: VmFlags): { flags: VmFlags; paths: (readonly string[])[] } {
   const flags = { ...given };
   const paths: (readonly string[])[] = [];
   for (const { name, long, path, removes } of VM_FLAGS) {
     const texts = textsOf(given, name);
     const word = removes.find((one) => texts.includes(one));
-    // Beside an image, that word stands for an empty drive.
+    // Among several `--iso` values, the removal word stands for an empty drive.
     if (word === undefined || (name === 'iso' && texts.length > 1)) continue;
     if (texts.length > 1) throw new UsageError(`${long}: "${word}" cannot go with other values`);
-    // It names only the further disks, so the disk of `--disk` or `--image` stays.
+    // `--volume` covers only the additional disks, so the disk of `--disk` or `--image` stays.
     if (name === 'volume') flags.volume = [];
     else {
       Reflect.deleteProperty(flags, name);
@@ -54,7 +58,10 @@ function without(value: unknown, [field, ...rest]: readonly string[]): unknown {
   return Object.fromEntries(fields);
 }
 
-/** `KEY-` among labels removes that one and keeps the others. Without one the texts replace all labels: undefined. */
+/**
+ * Edits the labels in `before` if an argument has the form `KEY-`, which removes that label and keeps the others.
+ * Otherwise returns undefined, because the arguments then replace all labels.
+ */
 function editedLabels(
   flag: string,
   texts: readonly string[] | undefined,
@@ -69,6 +76,7 @@ function editedLabels(
   return Object.fromEntries(labels);
 }
 
+/** Returns the `source` part of the spec after the update. Throws `UsageError`. */
 function changedSource(
   { source }: Spec,
   name: string,
@@ -80,7 +88,8 @@ function changedSource(
     const before = source.kind === 'flake' ? source : undefined;
     const named = flakeSource(before?.attribute ?? nameInProject(name), flags.flake, flags.network, base);
     if (before === undefined) return named;
-    // The same host means the same guest of it, whatever the VM is called by now.
+    // If the attribute names the same NixOS host as before, keep the same guest of that host, even if the VM was
+    // renamed.
     const { configuration, guest } = parseAttribute(before.attribute);
     const isSameHost = guest !== undefined && named.attribute === configuration;
     return { ...before, ...named, attribute: isSameHost ? before.attribute : named.attribute };
@@ -89,7 +98,7 @@ function changedSource(
     if (source.kind === 'flake') return { ...source, networks: flags.network.map(parseNetworkChoice) };
     throw new UsageError(`--network is for a VM with a flake; for ${name} use --net network=NAME`);
   }
-  if (source.kind === 'flake' || (describesGuest(flags).length === 0 && flags.volume === undefined)) return source;
+  if (source.kind === 'flake' || (givenGuestFlags(flags).length === 0 && flags.volume === undefined)) return source;
   const { volumes, ...named } = set;
   const interfaces = flags.net ? withKeptMacs(source.interfaces, flags.net) : source.interfaces;
   const { sshKeys, ...kept } = source;
@@ -125,22 +134,22 @@ function changedVolumes(
   if (disk === undefined) return all;
   if (root === undefined) {
     const size = disk === 'none' ? 'SIZE' : formatSizeMib(parseDisk(disk).sizeMib);
-    const wayOut = `run \`n3xctl volume create ${name} root:${size}:/\`, and restart it`;
-    throw new UsageError(`--disk: ${name} has no disk, and an update adds no volume: ${wayOut}`);
+    const hint = `run \`n3xctl volume create ${name} root:${size}:/\`, and restart it`;
+    throw new UsageError(`--disk: ${name} has no disk, and an update adds no volume: ${hint}`);
   }
   if (disk === 'none') {
-    const wayOut = `stop ${name}, and run \`n3xctl volume detach ${name}/${root.name}\``;
-    throw new UsageError(`--disk: an update removes no volume: ${wayOut}`);
+    const hint = `stop ${name}, and run \`n3xctl volume detach ${name}/${root.name}\``;
+    throw new UsageError(`--disk: an update removes no volume: ${hint}`);
   }
   return all.map((one) => (isRoot(one) ? { ...one, sizeMib: parseDisk(disk).sizeMib } : one));
 }
 
 /**
- * The spec with the changes that the flags name; the rest stays. A list is replaced as a whole, except by `--add-NAME`
- * and `--remove-NAME`. The result is still to be checked. Throws `UsageError` that names the flag.
+ * Returns the spec with the changes that the flags name. A list is replaced as a whole, except by `--add-NAME` and
+ * `--remove-NAME`. The result is not validated yet. Throws `UsageError` that names the flag.
  */
 export function changedSpec(spec: Spec, name: string, given: VmFlags, base: PathBase): unknown {
-  const guest = [...describesGuest(given), ...listEditFlags(given)];
+  const guest = [...givenGuestFlags(given), ...listEditFlags(given)];
   if (spec.source.kind === 'flake' && given.flake === undefined && guest.length > 0) {
     throw new UsageError(`the guest of ${name} is defined by its flake: ${guest.join(', ')} cannot change it`);
   }
@@ -163,7 +172,7 @@ export function changedSpec(spec: Spec, name: string, given: VmFlags, base: Path
     source: changedSource(spec, name, flags, fields, base),
     ...fields.spec,
     ...(labels === undefined ? {} : { labels }),
-    // Each of them has several flags, and the parts that are not named stay.
+    // `health` and `restart` each have several flags. Their fields that no flag names are kept.
     ...(isSet(health) && { health: { ...spec.health, ...health } }),
     ...(isSet(restart) && { restart: { ...spec.restart, ...restart } }),
     placement: { ...spec.placement, ...placement, requireLabels: { ...kept, ...placement.requireLabels } },
@@ -172,8 +181,9 @@ export function changedSpec(spec: Spec, name: string, given: VmFlags, base: Path
 }
 
 /**
- * What happens to a VM when its host fails is settled when it gets a host, and the default depends on other settings. So the
- * VM keeps it when those change, and the user need not know about it. Returns the setting to add, if any.
+ * Returns the `failover` setting to add so that an update keeps the VM's failover mode, or an empty object if none is
+ * needed. The mode is fixed when the VM gets a host, but its default depends on other settings, which the update may
+ * change.
  */
 export async function keptFailover(before: Spec, spec: Spec): Promise<Pick<Spec, 'failover'>> {
   const { failoverWord, vmFailover } = await import('@n3x/core/model/vm/vm');
@@ -182,8 +192,11 @@ export async function keptFailover(before: Spec, spec: Spec): Promise<Pick<Spec,
     : { failover: failoverWord(before) };
 }
 
-/** Sends `asked` with the setting from {@link keptFailover}. A cluster before command format 7 has only `stay` for `off`. */
-export async function sendKeeping<T>(
+/**
+ * Sends `asked` with the setting from {@link keptFailover}. If `off` is refused, retries with `stay`, which is its only
+ * equivalent before command format 7.
+ */
+export async function sendWithFailover<T>(
   asked: Spec,
   kept: Pick<Spec, 'failover'>,
   send: (spec: Spec) => Promise<T>,

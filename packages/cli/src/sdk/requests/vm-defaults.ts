@@ -14,7 +14,7 @@ export const DEFAULT_MEMORY_MIB = 1024;
 const WITH_USER_NETWORK: readonly string[] = ['qemu', 'kvmtool'];
 
 /** Flags that replace a default. */
-interface SayingFlags {
+interface OverrideFlags {
   readonly memory?: string;
   readonly readyTimeout?: string;
   readonly stopTimeout?: string;
@@ -29,7 +29,7 @@ type Spec = VmCreateRequest['spec'];
 type Inline = Extract<Spec['source'], { kind: 'inline' }>;
 
 /** Adds the defaults to a spec; `keys` are the caller's. */
-export function withDefaults(spec: Spec, flags: SayingFlags, keys: readonly string[]): Spec {
+export function withDefaults(spec: Spec, flags: OverrideFlags, keys: readonly string[]): Spec {
   const { source } = spec;
   if (source.kind !== 'inline') return spec;
   const user = source.interfaces === undefined && WITH_USER_NETWORK.includes(source.hypervisor ?? 'qemu');
@@ -39,12 +39,12 @@ export function withDefaults(spec: Spec, flags: SayingFlags, keys: readonly stri
     source: {
       ...source,
       ...(user ? { interfaces: [{ type: 'user' as const }] } : {}),
-      ...(saysLogin(flags) || keys.length === 0 ? {} : { sshKeys: [...keys] }),
+      ...(hasLoginFlag(flags) || keys.length === 0 ? {} : { sshKeys: [...keys] }),
     },
   };
 }
 
-function saysLogin({ sshKey, ssh }: SayingFlags): boolean {
+function hasLoginFlag({ sshKey, ssh }: OverrideFlags): boolean {
   return sshKey !== undefined || ssh === false;
 }
 
@@ -52,12 +52,12 @@ function saysLogin({ sshKey, ssh }: SayingFlags): boolean {
  * Replaces the defaults in a spec by the settings of the existing VM. So a repeated `vm create` changes nothing, even if the caller
  * has other keys now or n3xctl has other defaults. Undefined if one of the two has a flake.
  */
-export function asBefore(spec: Spec, flags: SayingFlags, before: VmView['spec']): Spec | undefined {
+export function withExistingSettings(spec: Spec, flags: OverrideFlags, before: VmView['spec']): Spec | undefined {
   const { source } = spec;
   const was = before.source;
   if (source.kind !== 'inline' || was.kind !== 'inline') return undefined;
   const { sshKeys, interfaces, ...rest } = source;
-  const login = saysLogin(flags) ? sshKeys : was.sshKeys;
+  const login = hasLoginFlag(flags) ? sshKeys : was.sshKeys;
   const network = flags.net === undefined && flags.forward === undefined ? was.interfaces : interfaces;
   const same: Inline = {
     ...rest,

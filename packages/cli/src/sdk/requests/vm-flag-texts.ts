@@ -1,4 +1,7 @@
-/** The way back from a spec to its flags, so that a form can show what a VM has, and repeat the rest of a list. */
+/**
+ * Converts a spec back into flag arguments, so that a form can show a VM's settings, and resend the unchanged items of
+ * a list.
+ */
 
 import type { NetworkChoice } from '@n3x/core/model/network/vm-address';
 import { formatSizeMib } from '@n3x/core/model/quantity';
@@ -31,7 +34,9 @@ export function forwardText({ protocol, hostPort, guestPort, clusterPort }: Forw
   return joined(ports, clusterPort !== undefined && 'cluster');
 }
 
-/** A value of `--volume` for an update, which keeps the origin of a volume. */
+/**
+ * A value of `--volume` for an update. It omits `from=` and `image=`, because an update keeps the origin of a volume.
+ */
 export function volumeText({ name, sizeMib, mountPoint, fsType, pool, bus, keep }: Volume): string {
   return joined(
     `name=${name},size=${formatSizeMib(sizeMib)}`,
@@ -43,7 +48,7 @@ export function volumeText({ name, sizeMib, mountPoint, fsType, pool, bus, keep 
   );
 }
 
-/** The values of `--iso`. An empty drive needs one only before a drive with an image. */
+/** The values of `--iso`. Empty drives become `none`, and trailing ones are left out. */
 export function driveTexts(drives: readonly (string | null)[]): string[] {
   return drives.slice(0, drives.findLastIndex(Boolean) + 1).map((image) => image ?? 'none');
 }
@@ -65,10 +70,10 @@ type Writer = (spec: VmSpec) => readonly string[] | undefined;
 
 const inline = ({ source }: VmSpec) => (source.kind === 'inline' ? source : undefined);
 const pairs = (labels: Readonly<Record<string, string>>) => Object.entries(labels).map((pair) => pair.join('='));
-const wishes = (all: VmSpec['placement']['spread']) =>
+const affinityTexts = (all: VmSpec['placement']['spread']) =>
   all?.map(({ label, per, weight }) => `${label}:${per}:${weight}`);
 
-/** The flags whose settings are more than a word, a number or a list of words. */
+/** Formatters for the flags whose settings are more complex than a word, a number or a list of words. */
 const WRITERS: Readonly<Record<string, Writer>> = {
   flake: ({ source }) => (source.kind === 'flake' ? [`${source.ref}#${source.attribute}`] : []),
   network: ({ source }) => (source.kind === 'flake' ? source.networks?.map(networkChoiceText) : []),
@@ -85,15 +90,15 @@ const WRITERS: Readonly<Record<string, Writer>> = {
   require: ({ placement }) => pairs(placement.requireLabels),
   atMost: ({ placement }) => placement.limits?.map(({ max, label, per }) => `${max}:${label}:${per}`),
   prefer: ({ placement }) => placement.prefer?.map(({ label, weight }) => `${label}:${weight}`),
-  spread: ({ placement }) => wishes(placement.spread),
-  pack: ({ placement }) => wishes(placement.pack),
+  spread: ({ placement }) => affinityTexts(placement.spread),
+  pack: ({ placement }) => affinityTexts(placement.pack),
   ready: ({ readiness }) => [probeText(readiness)],
   health: ({ health }) => health?.probe && [probeText(health.probe)],
 };
 
 /**
- * The texts with which a flag would give a spec its present setting. A flag without a value has `true` or nothing. A module
- * from a file has only its name, which no flag can read again.
+ * Returns the arguments with which a flag would produce the spec's current setting. For a flag without a value that is
+ * `true` or nothing. A module from a file gives only its name, which cannot be parsed back.
  */
 export function presentTexts(spec: VmSpec, { name, path }: Pick<VmFlag, 'name' | 'path'>): readonly string[] {
   const writer = WRITERS[name];

@@ -359,12 +359,12 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
 
 export const VM_FLAGS = Object.values(VM_FLAG_GROUPS).flat();
 
-/** The texts that a flag was given. A flag without a value gives `true`, and its negation `false`. */
+/** Returns the arguments that a flag was given. A flag without a value gives `true`, and its negation `false`. */
 export function textsOf(flags: object, name: string): string[] {
   return [Reflect.get(flags, name) ?? []].flat().map(String);
 }
 
-/** Among several values, `none` keeps its drive empty. */
+/** Parses the values of `--iso`. Among several values, `none` stands for an empty drive (null). */
 function parseDrives(_flag: string, texts: readonly string[]): (string | null)[] {
   return texts.map((text) => (text === 'none' && texts.length > 1 ? null : text));
 }

@@ -1,4 +1,4 @@
-/** The flags of `vm create` put together into the request they mean. */
+/** Turns the flags of `vm create` into an API request. */
 
 import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -15,7 +15,9 @@ import { withDefaults } from './vm-defaults.ts';
 import { textsOf, VM_FLAGS } from './vm-flags.ts';
 import { type AskedVolume, parseDisk, parseVolume, type VolumeInput } from './volume.ts';
 
-/** The flags of a VM as written. Only those are named that code reads beside the table. */
+/**
+ * The unparsed flags of a VM. This type lists only those that code reads directly, outside the table in `vm-flags.ts`.
+ */
 export interface VmFlags {
   readonly flake?: string;
   readonly memory?: string;
@@ -35,7 +37,7 @@ export interface VmFlags {
   readonly zone?: string;
 }
 
-/** Flags of `vm create` that say what is asked for. */
+/** The flags of `vm create` that determine the request. */
 export interface VmCreateFlags extends VmFlags {
   readonly start: boolean;
 }
@@ -43,12 +45,12 @@ export interface VmCreateFlags extends VmFlags {
 type Source = VmCreateRequest['spec']['source'];
 type SpecInput = VmCreateRequest['spec'];
 
-/** The given flags that describe the guest, as they are written. */
+/** Returns the names of the given flags that describe the guest. */
 export function guestFlags(flags: VmFlags): string[] {
   return VM_FLAGS.filter(({ inline, name }) => inline && textsOf(flags, name).length > 0).map(({ long }) => long);
 }
 
-/** What is known of a volume that a new one is made from. */
+/** The source volume of a copy (`from=`). */
 export type KnownVolume = Pick<VmVolume, 'uid' | 'sizeMib' | 'fsType'>;
 /** Finds a volume by what a user calls it. */
 export type FindVolume = (ref: string) => Promise<KnownVolume>;
@@ -80,7 +82,9 @@ async function findVolumes(flags: VmCreateFlags, find: FindVolume | undefined): 
   return found;
 }
 
-/** The fields that the flags set, without a flake's fields. Throws `UsageError` that names the flag. */
+/**
+ * Parses the flags into the fields of a spec, except those of a flake source. Throws `UsageError` that names the flag.
+ */
 export function fieldsOf(flags: VmFlags, base: PathBase, found: KnownVolumes = new Map()): Fields {
   const fields: Fields = { spec: {}, source: {}, boot: {}, placement: {}, health: {}, restart: {} };
   const { spec, source } = fields;
@@ -98,7 +102,7 @@ export function fieldsOf(flags: VmFlags, base: PathBase, found: KnownVolumes = n
   );
   if (volumes !== undefined) source.volumes = volumes;
   if (source.forwards !== undefined) {
-    // Ports are forwarded through user networking only, so to ask for one is to ask for the other.
+    // Forwarded ports need a NIC, so `--forward` without `--net` implies user networking.
     source.interfaces ??= [{ type: 'user' }];
     if (source.interfaces.length === 0)
       throw new UsageError('--forward needs a network interface, and --net none removes it');
@@ -123,10 +127,10 @@ export function isSet(part: object): boolean {
 function withDisk(text: string | undefined, volumes: VolumeInput[] | undefined): VolumeInput[] | undefined {
   if (text === undefined) return volumes;
   const disk = parseDisk(text);
-  const twin = volumes?.find(({ name, mountPoint }) => name === disk.name || mountPoint === disk.mountPoint);
-  if (twin === undefined) return [disk, ...(volumes ?? [])];
+  const clash = volumes?.find(({ name, mountPoint }) => name === disk.name || mountPoint === disk.mountPoint);
+  if (clash === undefined) return [disk, ...(volumes ?? [])];
   throw new UsageError(
-    `--disk is the volume ${disk.name} at /, so it cannot go with --volume ${twin.name}: leave one out`,
+    `--disk is the volume ${disk.name} at /, so it cannot go with --volume ${clash.name}: leave one out`,
   );
 }
 
@@ -138,7 +142,7 @@ export function flakeSource(
   base: PathBase,
 ): Extract<Source, { kind: 'flake' }> {
   const { ref, attribute } = parseFlake('--flake', flake, base);
-  // Users copy attribute paths from elsewhere; the output's name is implied here.
+  // Users paste full attribute paths, so drop the prefix `nixosConfigurations.`, which is implied.
   return {
     kind: 'flake',
     ref,
@@ -153,9 +157,9 @@ export function flagOf(path: readonly PropertyKey[]): string {
   if (first === 'name') return 'name';
   if (first !== 'spec' || second === undefined) return path.join('.');
   if (path.at(-1) === 'image') return '--image';
-  const isOf = (row: readonly string[]) =>
+  const isPrefixOfPath = (row: readonly string[]) =>
     [second, `${second},${third}`, `${second},${third},${fourth}`].includes(row.join());
-  const flag = VM_FLAGS.find((row) => isOf(row.path))?.long;
+  const flag = VM_FLAGS.find((row) => isPrefixOfPath(row.path))?.long;
   if (flag !== undefined) return flag === '--memory' ? '--memory, in MiB' : flag;
   if (second === 'source') return third === undefined || third === 'attribute' ? '--flake' : `--${third}`;
   return `--${second === 'placement' ? (third ?? 'require') : second}`;
@@ -214,14 +218,14 @@ export async function vmRequest(
 }
 
 /**
- * Sends a request for a VM. If it is invalid, throws `UsageError` that names the flag. n3xctl loads the schema only
- * after a failure, because that takes as long as the rest of its start.
+ * Calls `send`. If that fails and the request is invalid, throws a `UsageError` that names the flag. The schema is
+ * loaded only after a failure, because loading it takes as long as the rest of n3xctl's start.
  */
-export async function namingFlags<T>(request: VmCreateRequest, send: () => Promise<T>): Promise<T> {
+export async function sendWithFlagErrors<T>(request: VmCreateRequest, send: () => Promise<T>): Promise<T> {
   try {
     return await send();
   } catch (error) {
-    // A wrong flag is the first thing to fix, also where no n3xd answers.
+    // Also validate when no n3xd answers, because a wrong flag is the first thing to fix.
     const isInvalid = error instanceof N3xError && error.code === ERROR_CODES.invalid;
     if (!isInvalid && !(error instanceof ConnectionError)) throw error;
     const [{ vmCreateRequestSchema }, { describeIssues }] = await Promise.all([

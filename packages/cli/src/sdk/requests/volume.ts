@@ -1,3 +1,4 @@
+/** Parses the volume flags of a VM, such as `--disk` and `--volume`. */
 import { formatSizeMib, parseSizeMib } from '@n3x/core/model/quantity';
 import { DISK_BUSES, ROOT_VOLUME } from '@n3x/core/model/vm/boot-limits';
 import { DISK_RATE_MAX } from '@n3x/core/model/vm/hardware-revision';
@@ -10,7 +11,7 @@ type InlineInput = Extract<VmSpecInput['source'], { kind: 'inline' }>;
 /** A volume as the API takes it. */
 export type VolumeInput = NonNullable<InlineInput['volumes']>[number];
 
-/** A volume as it was asked for: what `from` names has a size and a file system already. */
+/** A parsed `--volume`. It may lack a size, because a copy takes its size and file system from the volume in `from`. */
 export type AskedVolume = Omit<VolumeInput, 'sizeMib'> & { readonly sizeMib?: number };
 
 const EXAMPLES = 'for example data:10G:/var/lib/data:ext4, or name=data,size=10G,mount=/var/lib/data,pool=fast,keep';
@@ -66,7 +67,7 @@ function parseShort(flag: string, text: string): AskedVolume {
 
 const KEYS = ['name', 'size', 'mount', 'fs', 'pool', 'keep', 'from', 'image', 'bus'] as const;
 
-/** Reads `name=NAME,size=SIZE[,...]` into its values; a key without one has an empty text. */
+/** Splits `name=NAME,size=SIZE[,...]` into its keys and values. `keep` has no value, and maps to the empty string. */
 function parsePairs(flag: string, text: string): Map<string, string> {
   const values = new Map<string, string>();
   for (const part of text.split(',')) {

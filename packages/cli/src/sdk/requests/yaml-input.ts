@@ -1,6 +1,6 @@
 /**
- * Reads the YAML of users in a time that grows only with its length. The library compares each key with all earlier ones,
- * and searches the whole document for an alias. So this file does both jobs itself.
+ * Parses YAML from users in linear time. The library's own duplicate check compares each key with all earlier ones, and
+ * it searches the whole document for each alias. So this file checks keys and resolves aliases itself.
  */
 import {
   type Document,
@@ -18,11 +18,11 @@ import {
 /** Maximum number of values that the aliases of one text may add. A long string counts as several. */
 const EXPANSION_MAX = 500_000;
 const CHARACTERS_PER_VALUE = 32;
-/** Maximum number of lists and maps within each other. */
+/** Maximum nesting depth of lists and maps. */
 const DEPTH_MAX = 100;
 const TOO_DEEP = 'it is nested too deeply';
 
-/** A node with its aliases replaced. */
+/** A node with its aliases replaced. `size` is the number of values in it, and `height` is its nesting depth. */
 interface Expanded {
   readonly node: unknown;
   readonly size: number;
@@ -43,7 +43,7 @@ function checkKeys(node: Node): void {
   }
 }
 
-/** Puts the node of each anchor in the place of its aliases. */
+/** Replaces each alias by the node of its anchor, within the limits on size and depth. */
 class Expansion {
   readonly #anchors = new Map<string, Expanded>();
   #added = 0;
@@ -62,7 +62,7 @@ class Expansion {
       return { node, size: key.size + value.size, height: Math.max(key.height, value.height) };
     }
     if (!isNode(node)) return { node, size: 1, height: 0 };
-    if (isAlias(node)) return this.#anchored(node, node.source, depth);
+    if (isAlias(node)) return this.#resolveAlias(node, node.source, depth);
     if (depth > DEPTH_MAX) throw errorAt(node, 'RESOURCE_EXHAUSTION', TOO_DEEP);
     checkKeys(node);
     const expanded = { node, size: 1, height: 0 };
@@ -74,12 +74,12 @@ class Expansion {
       expanded.size += part.size;
       expanded.height = Math.max(expanded.height, part.height + 1);
     }
-    // An anchor counts only from its end on, so no value can contain itself.
+    // An anchor is registered only after its node is complete, so no value can contain itself.
     if (node.anchor !== undefined) this.#anchors.set(node.anchor, expanded);
     return expanded;
   }
 
-  #anchored(alias: Node, name: string, depth: number): Expanded {
+  #resolveAlias(alias: Node, name: string, depth: number): Expanded {
     const found = this.#anchors.get(name);
     if (found === undefined)
       throw errorAt(

@@ -1,4 +1,4 @@
-/** The network cards and the forwarded ports of a VM, for people who know no flags. */
+/** Describes the NICs and forwarded ports of a VM without flag syntax. */
 import type { VmView } from '@n3x/core/api/schemas';
 import { addressTexts } from '@n3x/core/model/network/allocated-texts';
 import type { Forward, Interface } from '@n3x/core/model/vm/vm';
@@ -6,7 +6,7 @@ import type { Forward, Interface } from '@n3x/core/model/vm/vm';
 /** The name of user networking in lists. */
 export const USER_NETWORK = 'User networking with NAT';
 
-/** Where a network card leads. */
+/** Describes what a NIC is connected to. */
 export function cardPlace(card: Interface): string {
   if (card.type === 'user') return USER_NETWORK;
   const { network } = card;

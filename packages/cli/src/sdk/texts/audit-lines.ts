@@ -11,7 +11,7 @@ const GAP_REASONS: Readonly<Record<AuditGap['reason'], string>> = {
 };
 
 /** Parses JSON, and replaces the characters that could drive a terminal or reorder its text. */
-export function parseHarmless<T>(json: string): T {
+export function parseSanitised<T>(json: string): T {
   return JSON.parse(json, (_key, value: unknown) =>
     typeof value === 'string' ? value.replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, '\ufffd') : value,
   );

@@ -19,7 +19,10 @@ export function keepText(keep: ScheduleView['settings']['keep']): string {
   return UNITS.flatMap(([unit, letter]) => (keep[unit] ? `${keep[unit]}${letter}` : [])).join(',');
 }
 
-/** The VM that a job is about. A test boots a copy under a made-up name, which tells nobody anything. */
+/**
+ * The VM that a job is about. For a test that is the original VM, because the booted copy has a meaningless generated
+ * name.
+ */
 export function jobVm({ type, vm, creates }: JobView): string | undefined {
   return type === 'test' ? vm : (creates?.name ?? vm);
 }
@@ -43,7 +46,7 @@ export function progressText(job: JobView): string {
   return `${parts.filter(Boolean).join(', ')}${paused === undefined ? '' : `; it was interrupted: ${paused.message}`}`;
 }
 
-/** When a maintenance task has last passed. */
+/** When a maintenance task last passed, such as `3h ago`. */
 export function passedText({ passedAtMs }: Standing, nowMs: number): string {
   if (passedAtMs === null) return 'never';
   return isAhead(passedAtMs, nowMs) ? 'in the future' : `${formatAge(passedAtMs, nowMs)} ago`;

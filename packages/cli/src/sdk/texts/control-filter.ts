@@ -1,26 +1,27 @@
 /**
- * Makes a guest's output safe to show on a terminal. What a guest prints may hold sequences that move the cursor,
- * rename the window or make the terminal answer as if somebody typed; only text and colours come through.
- * Sequences: ECMA-48 (escape, control and command sequences).
+ * Makes a guest's output safe to show on a terminal. It may contain escape sequences (ECMA-48) that move the cursor,
+ * rename the window or make the terminal answer as if somebody typed. Only text and colours pass the filter.
  */
 
 const ESCAPE = 0x1b;
 const BELL = 0x07;
-/** Longest parameters of a control sequence that is looked at; a longer one is dropped like an unknown one. */
+/**
+ * Maximum length in bytes of the parameters of a control sequence. A longer sequence is dropped like an unknown one.
+ */
 const PARAMETERS_MAX = 32;
 
 type State =
   | { readonly at: 'text' }
-  /** After the first byte of a two-byte character whose second byte would be a control. */
+  /** After 0xC2, the first UTF-8 byte of a C1 control character and of some printable characters. */
   | { readonly at: 'lead' }
   | { readonly at: 'escape' }
   | { readonly at: 'control'; readonly parameters: number[] }
-  /** In a string for the terminal: up to a bell, or an escape and what follows it. */
+  /** Inside a control string, such as a window title. It ends at a bell, a newline or an escape. */
   | { readonly at: 'string' };
 
 const TEXT: State = { at: 'text' };
 
-/** Filters a stream of bytes, also where a sequence is cut in two. */
+/** Filters a stream of bytes. It keeps state, so a sequence may be split across chunks. */
 export class ControlFilter {
   #state: State = TEXT;
 
@@ -35,12 +36,12 @@ export class ControlFilter {
     const state = this.#state;
     switch (state.at) {
       case 'text':
-        return text(byte, shown);
+        return stepText(byte, shown);
       case 'lead':
         // U+0080 to U+009F are controls too.
         if (byte >= 0x80 && byte <= 0x9f) return TEXT;
         shown.push(0xc2);
-        return text(byte, shown);
+        return stepText(byte, shown);
       case 'escape':
         if (byte === 0x5b) return { at: 'control', parameters: [] };
         if ([0x50, 0x58, 0x5d, 0x5e, 0x5f].includes(byte)) return { at: 'string' };
@@ -48,23 +49,25 @@ export class ControlFilter {
       case 'control':
         if (byte === ESCAPE) return { at: 'escape' };
         if (byte >= 0x40 && byte <= 0x7e) {
+          // Only SGR (`ESC [ ... m`), which sets colours and text styles, is passed on.
           if (byte === 0x6d && state.parameters.length <= PARAMETERS_MAX) {
             shown.push(ESCAPE, 0x5b, ...state.parameters, byte);
           }
           return TEXT;
         }
-        // Anything else than parameters ends the sequence without effect.
-        if (byte < 0x20 || byte > 0x3f) return text(byte, shown);
+        // Any byte that is not a parameter aborts the sequence.
+        if (byte < 0x20 || byte > 0x3f) return stepText(byte, shown);
         if (state.parameters.length <= PARAMETERS_MAX) state.parameters.push(byte);
         return state;
       case 'string':
         if (byte === ESCAPE) return { at: 'escape' };
-        return byte === BELL || byte === 0x0a ? text(byte, shown) : state;
+        return byte === BELL || byte === 0x0a ? stepText(byte, shown) : state;
     }
   }
 }
 
-function text(byte: number, shown: number[]): State {
+/** Handles one byte of ordinary text: appends it to `shown` if it is harmless, and returns the next state. */
+function stepText(byte: number, shown: number[]): State {
   if (byte === ESCAPE) return { at: 'escape' };
   if (byte === 0xc2) return { at: 'lead' };
   const printable = byte >= 0x20 && byte !== 0x7f;

@@ -1,4 +1,4 @@
-/** Whether the data of a VM keeps it from a failover, for n3xctl and the web UI. */
+/** Explains why the data of a VM prevents or delays a failover, for n3xctl and the web UI. */
 import type { VmView } from '@n3x/core/api/schemas';
 
 /** The parts of a VM that say where its data is. */
@@ -11,14 +11,17 @@ export interface DataPlaces {
   readonly status?: { readonly evaluated?: { readonly disks?: number | undefined } | undefined };
 }
 
-/** Why a VM waits for its lost host even with `--failover restart`, and the way out. Undefined if no disk keeps it there. */
+/**
+ * Explains why a VM waits for its lost host even with `--failover restart`, and the remedy. Undefined if no data ties
+ * it to the host.
+ */
 export function volumesWaitText({ spec, volumes = [], replicas, data, home, status }: DataPlaces): string | undefined {
   if (spec.disposable === true) return undefined;
   if (data?.some(({ keeping }) => keeping === 'host'))
     return 'it waits for its host, which has data outside of volumes';
   if (spec.maxLossSeconds !== undefined) return undefined;
   if (replicas !== undefined) return 'it waits for its host, or for your failover to its replica';
-  // A cluster before command format 8 lists no places.
+  // Before command format 8 a view has no `data` list, so the evaluated number of disks decides.
   const isDiskless = data !== undefined || (spec.disposable === undefined && status?.evaluated?.disks === 0);
   if (home !== undefined && !isDiskless) return 'it waits for its host, where its own flake may keep data';
   if (!volumes.some(({ created, mirror }) => created && mirror === undefined)) return undefined;

@@ -1,4 +1,4 @@
-/** Follows, and what their commits do to hosts and objects, for n3xctl and the web page. */
+/** Describes follows, and what their commits do to hosts and objects, for n3xctl and the web UI. */
 import type { FollowDetail } from '@n3x/core/api/follow-routes';
 
 /** A host of a follow. */
@@ -6,13 +6,13 @@ export type FollowedHost = FollowDetail['hosts'][number];
 /** An object of a follow. */
 export type FollowedObject = FollowDetail['objects'][number];
 
-/** The place of one host or object in the follow `name`. */
+/** The status of one host or object in the follow `name`. */
 export interface Followed extends Pick<FollowedHost, 'name' | 'commit' | 'drift'> {
-  /** What the commit on its way has yet to do, for people. May be empty. */
+  /** What the commit in progress has yet to do, for people. May be empty. */
   readonly pending: string;
 }
 
-/** The id of a commit as people write it. It repeats the model, so that short commands need not load its schemas. */
+/** Abbreviates a commit id. This duplicates the model's function, so that short commands need not load its schemas. */
 export function shortCommit(commit: string): string {
   return commit.slice(0, 7);
 }
@@ -23,7 +23,7 @@ export function signersText({ signers }: FollowDetail['settings']): string {
   return [...new Set(signers.match(/(?<=^[ \t]*)[^\s#]\S*/gm))].join(', ');
 }
 
-/** What a failure takes back. */
+/** Describes what the follow rolls back after a failure. */
 export function rollbackText({ rollback }: FollowDetail['settings']): string {
   return rollback === 'failed' ? 'rolls back only what has failed' : 'rolls back all hosts and guests of the commit';
 }
@@ -49,7 +49,7 @@ export function objectPendingText({ pending }: FollowedObject): string {
   return [action, action === 'create' ? '' : fields.join(', '), remark && `(${remark})`].filter(Boolean).join(' ');
 }
 
-/** What a user approves, as lines that follow the name of the commit. */
+/** Lists the effects that a user would approve, as lines that follow the name of the commit. */
 export function approvalText({ approval, objects, notes = [] }: FollowDetail): string[] {
   if (approval?.reason === 'rewritten')
     return [

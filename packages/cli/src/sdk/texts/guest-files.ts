@@ -14,7 +14,7 @@ export function fileName({ name, target }: GuestFile): string {
   return printable(target === undefined ? name : `${name} -> ${target}`);
 }
 
-/** A file system with its type and its places, like `root:2 (ext4 at /)`. */
+/** A file system with its type and its mount points, like `root:2 (ext4 at /)`. */
 export function filesystemText({ name, type, places }: BackupFiles['filesystems'][number]): string {
   return printable(`${name} (${type}${places.length === 0 ? '' : ` at ${places.join(' and ')}`})`);
 }

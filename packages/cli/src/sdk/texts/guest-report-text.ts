@@ -11,10 +11,13 @@ function freeText({ freeBytes, totalBytes }: NonNullable<GuestReport['memory']>)
   return `${formatBytes(freeBytes)} free of ${formatBytes(totalBytes)}`;
 }
 
-/** A clock that is off by less is no news. */
+/** A smaller clock offset is shown only with `wide`. */
 const CLOCK_TOLERANCE_MS = 2000;
 
-/** The fields of `vm show` and of the page. Without `wide`, the agent, the clock and the keys show only if something is amiss. */
+/**
+ * The fields of `vm show` and of the web UI. Without `wide`, the agent, the clock and the keys show only if something
+ * is amiss.
+ */
 export function reportFields(guest: GuestReport, wide = true): [string, string | undefined][] {
   const { system, kernel, addresses, fileSystems, memory, rootKeys, clockOffsetMs } = guest;
   const keys = rootKeys?.map(

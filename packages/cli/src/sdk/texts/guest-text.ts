@@ -1,4 +1,4 @@
-/** What a guest that is described by flags has, and the way into it. */
+/** Summarises a VM that is defined by flags: its resources, which files it keeps, and how to log in. */
 
 import type { VmView } from '@n3x/core/api/schemas';
 import type { NoteCode } from '@n3x/core/model/note';
@@ -18,7 +18,7 @@ function networkText({ interfaces }: InlineSource): string {
   return [...new Set(texts)].join(' and ');
 }
 
-/** The disks, with their sizes: whoever wrote `data:20` for 20G sees it here. */
+/** Lists the volumes with their sizes, so that a user who wrote `data:20` for 20G notices the mistake. */
 function volumesText({ volumes }: InlineSource): string {
   return volumes
     .filter((one) => !isMachineVolume(one))
@@ -26,15 +26,18 @@ function volumesText({ volumes }: InlineSource): string {
     .join('');
 }
 
-/** The root file system of a guest is in memory, unless a volume is mounted there. */
+/**
+ * Whether all files of a guest survive a stop. An image-based VM needs a disk for that. A NixOS guest needs a volume at
+ * `/`, because its root file system is otherwise in memory.
+ */
 export function keepsAllFiles({ volumes, boot }: InlineSource): boolean {
   if (boot !== undefined) return !volumes.every(isMachineVolume);
   return volumes.some(({ mountPoint }) => mountPoint === '/');
 }
 
 /**
- * Which files of a guest outlast a stop. `noteCodes` are those of the answer that has the guest: the text promises nothing
- * that a note denies. `remedy` is what would give the guest a disk.
+ * Describes which files of a guest survive a stop. `noteCodes` come from the same API answer as the VM, so that the
+ * text does not contradict a note. `remedy` is the flag or command that would give the guest a disk.
  */
 export function filesText(source: InlineSource, noteCodes: readonly string[] = [], remedy = '--disk SIZE'): string {
   const isInMemory = noteCodes.includes('PoolInMemory' satisfies NoteCode);

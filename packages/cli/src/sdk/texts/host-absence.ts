@@ -1,4 +1,4 @@
-/** Why a host is away or about to go, for n3xctl and the web page. */
+/** Explains why a host is unreachable or shutting down, for n3xctl and the web UI. */
 import type { HostView } from '@n3x/core/api/schemas';
 import { TROUBLE_TEXT } from '@n3x/core/model/host/host-trouble-text';
 

@@ -22,7 +22,7 @@ export interface NewMachine {
   readonly install?: InstallView | undefined;
 }
 
-/** The machines that are heard, then the installs of all others. */
+/** Pairs each discovered machine with its install, and appends the installs whose machine is not discovered now. */
 export function newMachines({ machines, installs }: Discovery): NewMachine[] {
   return [
     ...machines.map((machine) => ({ machine, install: installs.find(({ peerId }) => peerId === machine.peerId) })),

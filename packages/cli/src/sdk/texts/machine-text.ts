@@ -35,7 +35,10 @@ export function machineFields({ identity }: VmView, boot: Boot, wide = true): [s
 
 const IO_NAMES = { 'direct-io': 'direct I/O', io_uring: 'io_uring', iothread: 'I/O thread', 'vhost-net': 'vhost-net' };
 
-/** The fields of `vm show` for the hardware of a guest on QEMU, and for how its host serves that. Without `wide`, only what is unusual. */
+/**
+ * The fields of `vm show` for the virtual hardware of a QEMU guest, and for the I/O features that its host uses.
+ * Without `wide`, only what is unusual.
+ */
 export function hardwareFields(vm: VmView, wide = true): [string, string][] {
   const { source } = vm.spec;
   if (source.kind !== 'inline' || source.hypervisor !== 'qemu') return [];

@@ -1,19 +1,22 @@
-/** The moves of a VM, in words. The web page uses it too, so a terminal's caller must make them printable. */
+/**
+ * Describes the migrations of a VM. The web UI uses these texts too, so they are not sanitised: apply `printable`
+ * before showing them on a terminal.
+ */
 
 import type { VmView } from '@n3x/core/api/schemas';
 import { liveText } from '@n3x/core/model/move/live-text';
 
-/** How its current move goes. */
+/** Describes the progress of the VM's current live migration, if there is one. */
 export function moveText({ moving }: VmView): string | undefined {
   return moving !== undefined && 'step' in moving ? liveText(moving) : undefined;
 }
 
-/** The live migration that has brought it to its host. */
+/** The live migration that brought the VM to its current host, if any. */
 export function arrivalOf({ arrival, assignment }: VmView): VmView['arrival'] {
   return arrival?.epoch === assignment?.epoch ? arrival : undefined;
 }
 
-/** How that move has ended. */
+/** Describes the outcome of the live migration that brought the VM to its current host. */
 export function arrivalText(vm: VmView): string | undefined {
   const { state, pauseMs } = arrivalOf(vm) ?? {};
   if (state === 'paused') return 'live; the guest is paused until its new host resumes it';

@@ -5,6 +5,9 @@ import type { VolumeView } from '@n3x/core/api/volume-routes';
 export const isPrunable = ({ replaced, recreatedAs, state }: VolumeView): boolean =>
   (replaced ?? recreatedAs) !== undefined && state !== 'deleting';
 
-/** Whether its successor is still being restored. If that fails, the replaced volume may be all that the VM has. */
+/**
+ * Whether the volume that replaced this one is still being restored. If the restore fails, the replaced volume may be
+ * the VM's only data.
+ */
 export const awaitsRestore = ({ formerVm, name }: VolumeView, all: readonly VolumeView[]): boolean =>
   all.some((one) => one.restoring !== undefined && one.vm === formerVm && one.name === name);

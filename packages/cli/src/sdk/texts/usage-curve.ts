@@ -1,4 +1,7 @@
-/** One metric of a usage history over time, with its summary and its gaps. n3xctl and the web UI show the same figures. */
+/**
+ * Extracts one metric from a usage history, with its summary and its gaps. n3xctl and the web UI share it, so they show
+ * the same numbers.
+ */
 import type { Point, Series } from '@n3x/core/api/usage-history-routes';
 import type { Metric } from '@n3x/core/model/usage-history';
 
@@ -33,7 +36,10 @@ export function summaryOf(curve: Curve): { average: number; peak: number; peakAt
   return count === 0 ? undefined : { average: sum / count, ...highest };
 }
 
-/** The spans without samples. One without `toMs` lasts until now. The last step alone is none, because it has just begun. */
+/**
+ * Returns the time spans without samples. A gap without `toMs` lasts until now. An empty last step alone is not a gap,
+ * because that step has just begun.
+ */
 export function gapsOf({ points }: Series): { fromMs: number; toMs?: number }[] {
   const gaps: { fromMs: number; toMs?: number }[] = [];
   let fromMs: number | undefined;

@@ -1,4 +1,7 @@
-/** What counts as work that is under way, for `n3xctl work` and for the strip of the web page. It loads no other code. */
+/**
+ * Derives the operations in progress ("work") from the cluster's objects, for `n3xctl work` and the web UI's strip of
+ * current work. It loads no other code.
+ */
 
 import type { VmBrief } from '@n3x/core/api/brief';
 import type { FollowView } from '@n3x/core/api/follow-routes';
@@ -14,7 +17,7 @@ import { jobVm } from './backup-summary.ts';
 import { installText } from './install-text.ts';
 
 /** The objects that can have work, by their kind in a watch. */
-export interface Workers {
+export interface ObjectsByKind {
   follow: FollowView;
   rollout: RolloutView;
   host: HostView;
@@ -29,7 +32,7 @@ export interface Workers {
 
 /** One piece of work. An object has at most one. */
 export interface Work {
-  readonly kind: keyof Workers;
+  readonly kind: keyof ObjectsByKind;
   readonly name: string;
   /** What happens to the object, in a word or two. */
   readonly work: string;
@@ -40,9 +43,13 @@ export interface Work {
   readonly sinceMs: number | null;
 }
 
+/** The work of one object, with optional details. Undefined if the object is idle. */
 type Found = (Pick<Work, 'name' | 'work'> & Partial<Work>) | undefined;
 
-/** What a VM is busy with. Its phase alone does not say: a VM runs until its host has seen the stop. */
+/**
+ * Returns the operation that a VM is busy with, if any. The phase alone is not enough: a VM stays `running` until its
+ * host has seen the request to stop.
+ */
 export function vmWork({
   deleting,
   movingTo,
@@ -63,13 +70,13 @@ export function hostWork(host: HostView): string | undefined {
   const { membership, restarting, shutdownIndex, reachable, drain } = host;
   if (membership !== 'voter' && membership !== 'learner') return membership === 'lost' ? undefined : membership;
   if (shutdownIndex !== undefined) return reachable ? 'shutting down' : undefined;
-  // With another cause, the host stays, and only holds a longer lease.
+  // If `restarting` has a cause, the host is not restarting: it only holds a longer lease.
   if (restarting !== undefined && restarting.cause === undefined) return 'restarting';
   return reachable && drain !== undefined && drain.outcome === undefined ? 'draining' : undefined;
 }
 
 /** The number of hosts whose part in a rollout is over. */
-export function hostsThrough({ total, steps }: RolloutView): number {
+export function countFinishedHosts({ total, steps }: RolloutView): number {
   const { building = 0, ready = 0, draining = 0, switching = 0, keeping = 0 } = steps;
   return total - building - ready - draining - switching - keeping;
 }
@@ -80,7 +87,7 @@ function ofRollout(rollout: RolloutView): Found {
     return { name, work: 'planning', detail: `${total - steps.building} of ${total}`, sinceMs };
   }
   if (state !== 'running' && state !== 'stopping' && state !== 'returning') return undefined;
-  return { name, work: 'rollout', detail: `${hostsThrough(rollout)} of ${total}`, sinceMs };
+  return { name, work: 'rollout', detail: `${countFinishedHosts(rollout)} of ${total}`, sinceMs };
 }
 
 function ofFollow({ name, state, change, waitsOn }: FollowView): Found {
@@ -108,7 +115,7 @@ function ofHost(host: HostView): Found {
   };
 }
 
-function ofInstall(install: Workers['install']): Found {
+function ofInstall(install: ObjectsByKind['install']): Found {
   const { name, step, createdAtMs: sinceMs } = install;
   return step === 'failed' ? undefined : { name, work: 'installing', detail: installText(install), sinceMs };
 }
@@ -118,11 +125,11 @@ function ofSet({ name, state, waitsFor: detail }: SetView): Found {
   return { name, work: state === 'working' ? 'updating' : state, detail };
 }
 
-function ofVm(vm: Workers['vm']): Found {
+function ofVm(vm: ObjectsByKind['vm']): Found {
   const { name, hostName: host, movingTo, phase, message, sinceMs } = vm;
   const work = vmWork(vm);
   if (work === undefined) return undefined;
-  // The status is about the phase.
+  // `message` and `sinceMs` describe the phase, so they apply only if the work is that phase.
   if (work === phase) return { name, work, host, detail: message, sinceMs };
   if (work !== 'moving') return { name, work, host };
   return {
@@ -167,8 +174,10 @@ function ofImage({ name, state, message, hosts, createdAtMs: sinceMs }: ImageVie
 }
 
 /** All work of these objects, the largest kinds of work first. A kind that the user may not see is left out. */
-export function workOf(lists: { readonly [Kind in keyof Workers]?: readonly Workers[Kind][] | undefined }): Work[] {
-  const each = <Kind extends keyof Workers>(kind: Kind, of: (object: Workers[Kind]) => Found): Work[] =>
+export function workOf(
+  lists: { readonly [Kind in keyof ObjectsByKind]?: readonly ObjectsByKind[Kind][] | undefined },
+): Work[] {
+  const each = <Kind extends keyof ObjectsByKind>(kind: Kind, of: (object: ObjectsByKind[Kind]) => Found): Work[] =>
     (lists[kind] ?? []).flatMap((object) => {
       const found = of(object);
       if (found === undefined) return [];

@@ -1,4 +1,7 @@
-/** The messages that several calls share. The numbers of their fields come from OpenTofu's `tfplugin6.9.proto`. */
+/**
+ * Encodes and decodes the protobuf messages that several calls of the plugin protocol share. The field numbers come
+ * from OpenTofu's `tfplugin6.9.proto`.
+ */
 
 import { reportOf } from '../../output/error-report.ts';
 import { isRecord } from '../../sdk/client/answers.ts';
@@ -33,7 +36,7 @@ export function schemaMessage(shape: ObjectShape): Message {
   return { 2: block(shape) };
 }
 
-/** A `DynamicValue`. It never has a write-only attribute. */
+/** Encodes values as a `DynamicValue`, without the write-only attributes. */
 export function valuesMessage(shape: ObjectShape, values: unknown): Message {
   return { 1: pack(toTofu(shape, values)) };
 }
@@ -53,13 +56,13 @@ export function pathMessage(shape: ObjectShape, path: Path): Message {
   return { 1: steps };
 }
 
-/** The `Diagnostic` of an error: its line, and below it its code and hint. */
+/** Encodes an error as a `Diagnostic`. The summary is its message, and the detail is its code and hint. */
 export function errorMessage(error: unknown, path?: Message): Message {
   const { message, code, hint } = reportOf(error);
   return { 1: SEVERITY.error, 2: message, 3: hint === undefined ? code : `${code}: ${hint}`, 4: path };
 }
 
-/** The `Diagnostic` of a warning. A note of the cluster has its code below it. */
+/** Encodes a warning as a `Diagnostic`. For a note from the cluster, the detail is the note's code. */
 export function warningMessage(text: string, code?: string): Message {
   return { 1: SEVERITY.warning, 2: text, 3: code };
 }

@@ -5,7 +5,8 @@ import { mapParts, UNKNOWN } from '../values/paths.ts';
 /** The extension for an unknown value with hints, such as its prefix. A provider may drop them. */
 const REFINED = 12;
 
-// Extensions count for the whole process. So 0, the plain unknown value, stays what it is in msgpackr: `undefined`.
+// msgpackr registers extensions for the whole process. So extension 0, the plain unknown value, keeps its meaning in
+// msgpackr: `undefined`.
 addExtension({ type: REFINED, unpack: () => undefined });
 
 const packr = new Packr({ useRecords: false, variableMapSize: true, int64AsType: 'number' });

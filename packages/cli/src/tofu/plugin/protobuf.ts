@@ -1,4 +1,4 @@
-/** The part of Protocol Buffers that the plugin protocol uses: varints, and fields with a length. */
+/** The subset of Protocol Buffers that the plugin protocol uses: varints and length-delimited fields. */
 import { assert } from '@n3x/core/base/assert';
 
 type Item = number | boolean | string | Buffer | Message;

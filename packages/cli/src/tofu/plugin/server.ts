@@ -65,7 +65,7 @@ export async function listen(
   const sessions = new Set<Http2Session>();
   server.on('session', (session) => sessions.add(session.once('close', () => sessions.delete(session))));
   server.on('stream', (stream: ServerHttp2Stream, headers) => {
-    // tofu reports a broken call itself.
+    // Stream errors are not logged, because tofu reports a broken call itself.
     stream.on('error', () => stream.destroy());
     const method = paths.get(headers[':path'] ?? '');
     if (method === undefined) refuse(stream, STATUS.unimplemented, 'the provider of n3x does not have this method');

@@ -1,4 +1,7 @@
-/** The cluster as the resources of one run share it. tofu asks about each object alone, so lists are read only once. */
+/**
+ * The connection and the cached lists that all resources of one tofu run share. tofu asks about each object separately,
+ * so each list is read once and cached.
+ */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { Context } from '../../invocation/context.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';
@@ -22,12 +25,12 @@ const PAUSE_MS = 500;
 export class Cluster {
   readonly context: Context;
   readonly options: ClusterOptions;
-  readonly exported = this.#shared(() => this.context.call('exportObjects'));
-  readonly vms = this.#shared(() => this.context.call('listVms'));
-  readonly sets = this.#shared(() => this.context.call('listSets'));
-  readonly images = this.#shared(() => this.context.call('listImages'));
-  readonly volumes = this.#shared(() => this.context.call('listVolumes'));
-  readonly secrets = this.#shared(() => this.context.call('listSecrets'));
+  readonly exported = this.#cached(() => this.context.call('exportObjects'));
+  readonly vms = this.#cached(() => this.context.call('listVms'));
+  readonly sets = this.#cached(() => this.context.call('listSets'));
+  readonly images = this.#cached(() => this.context.call('listImages'));
+  readonly volumes = this.#cached(() => this.context.call('listVolumes'));
+  readonly secrets = this.#cached(() => this.context.call('listSecrets'));
   /** The states that tofu has loaded and not yet destroyed, by kind and name. */
   readonly states = new Map<string, Values>();
   /** The objects that this run has planned to create, by the same keys. */
@@ -41,7 +44,8 @@ export class Cluster {
     this.options = options;
   }
 
-  #shared<T>(read: () => Promise<T>): () => Promise<T> {
+  /** Wraps `read` so that its answer is cached until the next `forget`. */
+  #cached<T>(read: () => Promise<T>): () => Promise<T> {
     let last: { readonly changes: number; readonly answer: Promise<T> } | undefined;
     return () => {
       if (last?.changes !== this.#changes) last = { changes: this.#changes, answer: read() };
@@ -49,27 +53,33 @@ export class Cluster {
     };
   }
 
-  /** Drops the lists, because they may be out of date. */
+  /** Drops the cached lists, because they may be out of date. */
   forget(): void {
     this.#changes += 1;
     this.#forgottenAtMs = performance.now();
   }
 
-  /** Drops the lists unless they are recent. So calls at the same time still share them. */
+  /** Drops the cached lists unless they are recent, so that concurrent calls still share them. */
   forgetOld(): void {
     if (performance.now() - this.#forgottenAtMs >= PAUSE_MS) this.forget();
   }
 
-  /** Its id. Rejects if the state has another one: there, objects would seem gone, or namesakes would be deleted. */
+  /**
+   * Returns the cluster's id. Rejects if `stored`, the id in the state, is that of a different cluster. In the wrong
+   * cluster, objects would seem gone, or unrelated objects with the same names would be deleted.
+   */
   async identify(stored: unknown): Promise<string> {
     this.#id ??= this.context.call('whoami').then(({ cluster }) => cluster.id);
     const id = await this.#id;
     if (stored === undefined || stored === id || stored === this.options.formerClusterId) return id;
-    const wayOut = `choose the right context, or after a recovery give the provider former_cluster_id = "${stored}"`;
-    throw new N3xError(ERROR_CODES.conflict, `the state belongs to another cluster than ${id}: ${wayOut}`);
+    const hint = `choose the right context, or after a recovery give the provider former_cluster_id = "${stored}"`;
+    throw new N3xError(ERROR_CODES.conflict, `the state belongs to another cluster than ${id}: ${hint}`);
   }
 
-  /** Rejects unless lists show this kind to the caller. Only then is a missing object gone. */
+  /**
+   * Rejects unless the caller may list this kind in the project. Only then does absence from a list mean that an object
+   * is gone.
+   */
   async requireSight(kind: string, project: string): Promise<void> {
     const { allowed, message } = await this.context.call('can', { query: { action: `${kind}.list`, project } });
     if (!allowed) throw new N3xError(ERROR_CODES.forbidden, message);

@@ -1,6 +1,6 @@
 /**
- * Changes objects as `n3xctl apply` does, in the collection `tofu` of their project. Two applies of one collection
- * conflict, so the changes that tofu asks for at the same time go into one.
+ * Changes objects as `n3xctl apply` does, in the collection `tofu` of their project. Two concurrent applies of one
+ * collection conflict, so the changes that tofu requests at the same time are batched into one.
  */
 import type { Declaration, Planned, PlanView } from '@n3x/core/api/collection-routes';
 import { assert } from '@n3x/core/base/assert';
@@ -12,11 +12,11 @@ import { isTransient } from '../../wait/poll.ts';
 import type { Cluster } from './cluster.ts';
 import { existsAlready, type Preview, showNotes, type Task } from './resource.ts';
 
-/** Time in ms in which another change can join the last one. tofu's -parallelism limits their number. */
+/** Time in ms for which a batch waits for another change. tofu's -parallelism limits the size of a batch. */
 const GATHER_MS = 15;
 /** Maximum number of plans for one change, while deletions or other runs change the collection too. */
 const ATTEMPTS_MAX = 20;
-/** The first and the longest time in ms between two of them. */
+/** The first and the longest back-off in ms between two attempts. */
 const RETRY_MS = [20, 1000] as const;
 
 type Declared<Kind> = Extract<Declaration, { kind: Kind }>;
@@ -40,6 +40,7 @@ function partOf({ objects }: PlanView, { kind, name }: Declaration): Planned {
   return planned;
 }
 
+/** Throws if the plan refuses the object, or if the object exists although it should be new, or the reverse. */
 function requireAsAsked({ kind, name, action, notes, fields, errorCode }: Planned, isNew: boolean): void {
   // A refusal names fields only if the object exists.
   if (isNew && (action === 'refuse' ? fields.length > 0 : action !== 'create')) throw existsAlready(kind, name);
@@ -49,6 +50,7 @@ function requireAsAsked({ kind, name, action, notes, fields, errorCode }: Planne
   }
 }
 
+/** Plans and applies a batch, and retries after a conflict. */
 async function applyAll(cluster: Cluster, changes: readonly Change[], attempt = 1): Promise<PlanView> {
   const { params, body } = requestFor(changes.map(({ object }) => object));
   const plan = await cluster.context.call('planCollection', { params, body });
@@ -64,12 +66,14 @@ async function applyAll(cluster: Cluster, changes: readonly Change[], attempt = 
   }
 }
 
+/** Applies a batch, and settles the promise of each change. */
 async function settle(cluster: Cluster, changes: readonly Change[]): Promise<void> {
   try {
     const plan = await applyAll(cluster, changes);
     for (const { object, resolve } of changes) resolve({ ...plan, objects: [partOf(plan, object)] });
   } catch (error) {
-    // A refusal has changed nothing, and must reach only the resource that has caused it.
+    // A refused batch has changed nothing. Its changes are retried one by one, so that only the resource at fault gets
+    // the error.
     for (const change of changes) {
       if (changes.length === 1 || isTransient(error)) change.reject(error);
       else await settle(cluster, [change]);
@@ -77,6 +81,7 @@ async function settle(cluster: Cluster, changes: readonly Change[]): Promise<voi
   }
 }
 
+/** Applies the queued changes in batches, one per project, until the queue is empty. */
 async function drain(cluster: Cluster, queue: Change[]): Promise<void> {
   QUEUES.set(cluster, queue);
   while (queue.length > 0) {
@@ -87,7 +92,7 @@ async function drain(cluster: Cluster, queue: Change[]): Promise<void> {
   QUEUES.delete(cluster);
 }
 
-/** Creates or changes an object. Gives its part of the plan, with the index of the apply. */
+/** Creates or changes an object. Returns its part of the plan, with the index of the apply. */
 export async function declare(task: Task, object: Declaration, isNew: boolean): Promise<PlanView> {
   const { cluster, id } = task;
   const change = { object, isNew, ...Promise.withResolvers<PlanView>() };
@@ -95,7 +100,7 @@ export async function declare(task: Task, object: Declaration, isNew: boolean): 
   if (queue === undefined) void drain(cluster, [change]);
   else queue.push(change);
   const plan = await change.promise;
-  // tofu's plan has shown the notes of an update.
+  // The notes of an update were already shown during tofu's plan.
   if (isNew) showNotes(task, `${object.kind} ${id}`, partOf(plan, object));
   return plan;
 }
@@ -117,7 +122,7 @@ function withoutKind<T extends { kind: unknown }>({ kind: _kind, ...settings }: 
 }
 
 /** The object as `n3xctl export` describes it, without its kind. */
-export async function described<Kind extends Declaration['kind']>(
+export async function findExported<Kind extends Declaration['kind']>(
   { cluster, id }: Task,
   kind: Kind,
 ): Promise<Omit<Declared<Kind>, 'kind'> | undefined> {

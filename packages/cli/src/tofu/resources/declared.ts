@@ -1,6 +1,6 @@
-/** What the resources have in common that `n3xctl apply` knows too. */
+/** Shared code of the resources that `n3xctl apply` can also declare. */
 import { type Declaration, declarationSchema, type PlanView } from '@n3x/core/api/collection-routes';
-import { declare, described, preview } from './collection.ts';
+import { declare, findExported, preview } from './collection.ts';
 import { type Named, namesOf, type Resource, type Task, type Written } from './resource.ts';
 
 const [network, project, , , schedule, image, vm, set] = declarationSchema.options;
@@ -8,7 +8,10 @@ const [network, project, , , schedule, image, vm, set] = declarationSchema.optio
 /** The schemas of the declarations. */
 export const DECLARED = { network, project, schedule, image, vm, set };
 
-/** The methods that go through a collection. `wait` gives the wait for the hosts, if a change needs one. */
+/**
+ * Builds a resource's `preview` and `write`, which go through a collection. `wait` returns the function that waits for
+ * the hosts, if a change needs one.
+ */
 export function declared<T extends Named>(
   declarationOf: (task: Task, settings: T) => Declaration | Promise<Declaration>,
   wait?: (task: Task, settings: T, plan: PlanView) => Written['finish'],
@@ -24,6 +27,6 @@ export function declared<T extends Named>(
 
 /** Finds an object of a project. */
 export async function findInProject<Kind extends Declaration['kind']>(task: Task, kind: Kind) {
-  const found = await described(task, kind);
+  const found = await findExported(task, kind);
   return found === undefined ? undefined : { ...found, ...namesOf(task.id) };
 }

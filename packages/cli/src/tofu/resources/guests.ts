@@ -1,4 +1,4 @@
-/** What VMs and sets share: their waits, and the care for their data. */
+/** Shared code of the VM and set resources: waiting for guests, and protecting their data from deletion. */
 
 import type { PlanView } from '@n3x/core/api/collection-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -8,13 +8,13 @@ import { z } from 'zod';
 import { waitForCollection } from '../../wait/collection-wait.ts';
 import { IN_PROJECT, type Resource, type Task, type Written } from './resource.ts';
 
-/** Attributes beside the declaration. */
-export const OF_GUESTS = { ...IN_PROJECT, deleteData: z.boolean().optional() };
+/** The attributes that VMs and sets have in addition to their declaration. */
+export const GUEST_ATTRIBUTES = { ...IN_PROJECT, deleteData: z.boolean().optional() };
 
-/** What cannot change in place. Another list of volumes replaces nothing: it is refused. */
+/** The attributes whose change forces a replacement. A changed list of volumes does not: it is refused instead. */
 export const FIXED_PARTS = ['name', 'project'];
 
-/** Where the spec at `spec` names other objects. */
+/** Returns the paths at which a VM spec refers to other objects. `spec` is the path of the spec itself. */
 export function neededParts(spec: string): NonNullable<Resource['needs']> {
   return {
     [`${spec}.source.interfaces.*.network`]: 'network',
@@ -25,7 +25,10 @@ export function neededParts(spec: string): NonNullable<Resource['needs']> {
   };
 }
 
-/** The wait of `n3xctl apply --wait`. A change of only `delete_data` needs none, so it also works for a broken guest. */
+/**
+ * Returns a function that waits as `n3xctl apply --wait` does, or undefined if no wait is needed. A change of only
+ * `delete_data` needs none, so it also works for a broken guest.
+ */
 export function waitForGuests(
   { cluster }: Task,
   { power }: { readonly power?: Power | undefined },
@@ -42,7 +45,10 @@ export function waitForGuests(
     });
 }
 
-/** Says what happens to each volume. Rejects for a protected VM, and for data that would be lost unasked. */
+/**
+ * Warns of what a deletion does to each volume. Rejects for a protected VM, and for data that would be lost without
+ * `delete_data`.
+ */
 export async function checkDelete({ cluster, id, state, warn }: Task): Promise<void> {
   const deletes = state['deleteData'] === true;
   const { items } = await cluster.vms();
@@ -50,8 +56,8 @@ export async function checkDelete({ cluster, id, state, warn }: Task): Promise<v
     const refusal = (why: string) => new N3xError(ERROR_CODES.refused, `vm ${vm.name} ${why}`);
     if (vm.protected) throw refusal(`is protected: to delete or replace it, run \`n3xctl vm unprotect ${vm.name}\``);
     if (!deletes && leavesDataBehind(vm)) {
-      const wayOut = `apply delete_data = true first, or run \`n3xctl vm delete ${id} --keep-volumes\``;
-      throw refusal(`has a flake or modules that keep data outside of volumes: ${wayOut}`);
+      const hint = `apply delete_data = true first, or run \`n3xctl vm delete ${id} --keep-volumes\``;
+      throw refusal(`has a flake or modules that keep data outside of volumes: ${hint}`);
     }
     for (const { name, uid, keep } of vmVolumes(vm).filter(({ created }) => created)) {
       const fate = deletes && !keep ? 'is deleted with its data' : `is kept: a new VM gets it with from = "${uid}"`;

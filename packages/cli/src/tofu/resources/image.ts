@@ -1,4 +1,4 @@
-/** `n3x_image`. */
+/** The OpenTofu resource `n3x_image`. */
 import { shownSource } from '@n3x/core/model/image/image';
 import type { z } from 'zod';
 import { waitForImage } from '../../wait/image-wait.ts';

@@ -1,11 +1,14 @@
-/** `n3x_network`. */
-import { completed, mtuOf, type NetworkSpec } from '@n3x/core/model/network/network';
+/** The OpenTofu resource `n3x_network`. */
+import { mtuOf, type NetworkSpec, withNetworkDefaults } from '@n3x/core/model/network/network';
 import { z } from 'zod';
-import { described } from './collection.ts';
+import { findExported } from './collection.ts';
 import { DECLARED, declared } from './declared.ts';
 import type { Resource } from './resource.ts';
 
-/** An empty list of rules allows nothing. Blocks cannot tell it from no list, so `closed` stands for it. */
+/**
+ * An empty list of rules allows nothing. tofu's blocks cannot tell an empty list from an absent one, so `closed` stands
+ * for the empty list.
+ */
 const schema = DECLARED.network.omit({ kind: true }).extend({ closed: z.literal(true).optional() });
 type Settings = z.infer<typeof schema>;
 
@@ -25,11 +28,11 @@ export const NETWORK: Resource<Settings> = {
   fixed: ['name', 'spec.ipv4.subnet', 'spec.ipv6.subnet', 'spec.link.*'],
   ...declared<Settings>(({ id }, settings) => ({ kind: 'network', name: id, spec: specOf(settings) })),
   async find(task) {
-    const found = await described(task, 'network');
+    const found = await findExported(task, 'network');
     return found && settingsOf(found.name, found.spec);
   },
   expected(settings, actual) {
-    const spec = completed(specOf(settings));
+    const spec = withNetworkDefaults(specOf(settings));
     const vxlan = actual.spec.link?.vxlan ?? 'auto';
     return settingsOf(settings.name, spec.link?.vxlan === 'auto' ? { ...spec, link: { ...spec.link, vxlan } } : spec);
   },
@@ -37,7 +40,8 @@ export const NETWORK: Resource<Settings> = {
     const params = { name: id };
     const read = () => cluster.context.call('getNetwork', { params });
     const { uses, held } = await read();
-    // The addresses of the VMs that this run has just deleted would keep the network for minutes.
+    // End the hold. Otherwise the addresses of the VMs that this run has just deleted would block the deletion for
+    // minutes.
     if (uses === 0 && held > 0) {
       await cluster.context.call('setNetwork', { params, body: { holdSeconds: 0 } });
       const standing = { what: `network ${id} to free its addresses`, show: `n3xctl network show ${id}` };

@@ -1,14 +1,17 @@
-/** `n3x_project`. */
+/** The OpenTofu resource `n3x_project`. */
 import { DEFAULT_PROJECT } from '@n3x/core/model/vm/vm-name';
 import type { z } from 'zod';
-import { described } from './collection.ts';
+import { findExported } from './collection.ts';
 import { DECLARED, declared } from './declared.ts';
 import type { Resource } from './resource.ts';
 
 const schema = DECLARED.project.omit({ kind: true });
 type Settings = z.infer<typeof schema>;
 
-/** The cluster keeps approvals in its own order. */
+/**
+ * Returns `wanted` in the order of `actual`, with new items last. The cluster keeps approvals in its own order, which
+ * must not count as drift.
+ */
 function inOrderOf(actual: readonly string[] = [], wanted: readonly string[] = []): string[] {
   return [...new Set([...actual.filter((one) => wanted.includes(one)), ...wanted])];
 }
@@ -20,7 +23,7 @@ export const PROJECT: Resource<Settings> = {
   fixed: ['name'],
   ...declared<Settings>((_task, settings) => ({ kind: 'project', ...settings })),
   find: async (task) =>
-    (await described(task, 'project')) ?? (task.id === DEFAULT_PROJECT ? { name: task.id, quotas: {} } : undefined),
+    (await findExported(task, 'project')) ?? (task.id === DEFAULT_PROJECT ? { name: task.id, quotas: {} } : undefined),
   expected: (settings, { approved }) => ({
     ...settings,
     approved: {

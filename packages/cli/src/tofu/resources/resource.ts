@@ -1,4 +1,4 @@
-/** What each type of resource must say and do. */
+/** The interface that each OpenTofu resource type implements, and its helpers. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { nameSchema } from '@n3x/core/model/names';
 import type { WithNotes } from '@n3x/core/model/note';
@@ -26,10 +26,13 @@ export function namesOf(full: string): Required<Named> {
   return { name: localName(full), project: projectOf(full) };
 }
 
-/** The error for a new resource whose object exists. To adopt it would let a later destroy delete another owner's object. */
+/**
+ * The error for a new resource whose object already exists. Adopting the object would let a later destroy delete what
+ * belongs to someone else.
+ */
 export function existsAlready(kind: string, id: string): N3xError {
-  const wayOut = `choose another name, or run \`tofu import ADDRESS ${id}\` if it is yours, as after an interrupted apply`;
-  return new N3xError(ERROR_CODES.conflict, `${kind} ${id} exists already: ${wayOut}`);
+  const hint = `choose another name, or run \`tofu import ADDRESS ${id}\` if it is yours, as after an interrupted apply`;
+  return new N3xError(ERROR_CODES.conflict, `${kind} ${id} exists already: ${hint}`);
 }
 
 /** One call of tofu about one object. */
@@ -67,19 +70,28 @@ export interface Resource<T extends Named = Named> {
   readonly schema: z.ZodType<T> & { readonly shape: z.core.$ZodShape };
   /** Paths like `a.*.b` whose change replaces the object. */
   readonly fixed: readonly string[];
-  /** Such paths that name other objects, with their kinds. */
+  /** Path patterns of the attributes that refer to other objects, with the kinds of those objects. */
   readonly needs?: Readonly<Record<string, 'network' | 'secret' | 'image'>>;
-  /** Attributes that the cluster decides. An update keeps them, unless they are `renewed`: always, or if one of these paths changes. */
+  /**
+   * Attributes that the cluster computes. An update keeps their values, unless `renewed` is true or one of the paths in
+   * `renewed` changes.
+   */
   readonly outputs?: {
     readonly schemas: z.core.$ZodShape;
     readonly renewed?: true | readonly string[];
     read(task: Task): Promise<Values>;
   };
-  /** Tells an object with data from a later one of the same name. Undefined if the caller sees none. */
+  /**
+   * Returns an id that distinguishes an object with data from a later one of the same name. Undefined if the caller
+   * sees no such object.
+   */
   uid?(task: Task): Promise<string | undefined>;
   /** The object as it is; undefined if the caller sees none. */
   find(task: Task): Promise<T | undefined>;
-  /** What `find` gives if the object has these settings. `actual` fills in what they leave to the cluster. */
+  /**
+   * Returns what `find` would return if the object had these settings. `actual` supplies the values that the settings
+   * leave to the cluster.
+   */
   expected(settings: T, actual: T): T;
   /** Throws if this configuration can only describe an existing object. Any part of it may be unknown. */
   checkNew?(config: Values): void;

@@ -1,4 +1,4 @@
-/** `n3x_backup_schedule`. */
+/** The OpenTofu resource `n3x_backup_schedule`. */
 import type { z } from 'zod';
 import { DECLARED, declared, findInProject } from './declared.ts';
 import { IN_PROJECT, type Resource } from './resource.ts';

@@ -1,4 +1,7 @@
-/** `n3x_secret`. The provider never reads a value from the cluster, and stores nothing that derives from one. */
+/**
+ * The OpenTofu resource `n3x_secret`. The provider never reads a value from the cluster, and stores nothing that
+ * derives from one.
+ */
 import { SECRET_ROUTES, type SecretView } from '@n3x/core/api/secret-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { secretHostsSchema } from '@n3x/core/model/secret/secret';
@@ -13,7 +16,7 @@ const schema = z
   .strictObject({
     ...IN_PROJECT,
     valueWo: value.optional(),
-    /** A plan cannot see a new value, so another number here asks for it. */
+    /** A plan cannot see the write-only value, so the user changes this number to have a new value written. */
     valueWoVersion: z.int().optional(),
     encoding,
     follow: follow.default('restart'),

@@ -1,10 +1,10 @@
-/** `n3x_vm_set`. */
+/** The OpenTofu resource `n3x_vm_set`. */
 import type { z } from 'zod';
 import { DECLARED, declared, findInProject } from './declared.ts';
-import { checkDelete, deleteGuests, FIXED_PARTS, neededParts, OF_GUESTS, waitForGuests } from './guests.ts';
+import { checkDelete, deleteGuests, FIXED_PARTS, GUEST_ATTRIBUTES, neededParts, waitForGuests } from './guests.ts';
 import type { Resource } from './resource.ts';
 
-const schema = DECLARED.set.omit({ kind: true }).extend(OF_GUESTS);
+const schema = DECLARED.set.omit({ kind: true }).extend(GUEST_ATTRIBUTES);
 type Settings = z.infer<typeof schema>;
 
 /** A set of VMs. */

@@ -1,4 +1,4 @@
-/** `n3x_vm`. */
+/** The OpenTofu resource `n3x_vm`. */
 import type { Declaration } from '@n3x/core/api/collection-routes';
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -7,10 +7,10 @@ import { mapVolumes, type Volume } from '@n3x/core/model/vm/vm';
 import { DEFAULT_POOL } from '@n3x/core/model/volume/volume';
 import { z } from 'zod';
 import { DECLARED, declared, findInProject } from './declared.ts';
-import { checkDelete, deleteGuests, FIXED_PARTS, neededParts, OF_GUESTS, waitForGuests } from './guests.ts';
+import { checkDelete, deleteGuests, FIXED_PARTS, GUEST_ATTRIBUTES, neededParts, waitForGuests } from './guests.ts';
 import type { Resource, Task } from './resource.ts';
 
-const schema = DECLARED.vm.omit({ kind: true }).extend(OF_GUESTS);
+const schema = DECLARED.vm.omit({ kind: true }).extend(GUEST_ATTRIBUTES);
 type Settings = z.infer<typeof schema>;
 
 async function viewOf({ cluster, id }: Task): Promise<VmView | undefined> {
@@ -21,6 +21,10 @@ function entryOf({ spec: { source } }: Pick<Settings, 'spec'>, volume: string): 
   return source.kind === 'inline' ? source.volumes.find(({ name }) => name === volume) : undefined;
 }
 
+/**
+ * Builds the declaration of a VM. Rejects or warns where the settings disagree with its existing volumes in a way that
+ * an apply cannot fix.
+ */
 async function declarationOf(task: Task, settings: Settings): Promise<Declaration> {
   const { id, state } = task;
   const { project: _project, deleteData: _deletes, ...rest } = settings;
@@ -31,7 +35,8 @@ async function declarationOf(task: Task, settings: Settings): Promise<Declaratio
   const spec = mapVolumes(settings.spec, (volume) => {
     const real = vm?.volumes?.find(({ name }) => name === volume.name);
     if (vm === undefined || real === undefined) return volume;
-    // The cluster accepts the size that a volume began with, so every plan would show this change again.
+    // Refuse a size below the actual one. The cluster would accept the volume's original size without shrinking it, so
+    // every plan would show this change again.
     if (real.sizeMib > volume.sizeMib) {
       const message = `volume ${real.name} of vm ${id} cannot shrink: set size_mib to at least ${real.sizeMib}`;
       throw new N3xError(ERROR_CODES.refused, message);
@@ -62,7 +67,10 @@ async function declarationOf(task: Task, settings: Settings): Promise<Declaratio
   return { ...rest, kind: 'vm', name: id, spec };
 }
 
-/** As in the files of `n3xctl apply`, the settings beside the spec stay as they are if they are left out. */
+/**
+ * Returns what `find` would return for these settings. As in the files of `n3xctl apply`, omitted settings outside the
+ * spec keep their actual values.
+ */
 function expected(settings: Settings, actual: Settings): Settings {
   const spec = mapVolumes(settings.spec, ({ from: _from, ...volume }) => {
     const pool = entryOf(actual, volume.name)?.pool;
@@ -79,7 +87,7 @@ function expected(settings: Settings, actual: Settings): Settings {
   };
 }
 
-/** A VM. Its host and its phase are no attributes, so a move or a crash is no drift. */
+/** A VM. Its host and its phase are not attributes, so a migration or a crash does not count as drift. */
 export const VM: Resource<Settings> = {
   kind: 'vm',
   schema,

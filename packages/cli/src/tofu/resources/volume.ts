@@ -1,4 +1,7 @@
-/** `n3x_volume`. */
+/**
+ * The OpenTofu resource `n3x_volume`. It tracks a line: the history of a volume, which continues under a new uid when a
+ * restore or a failover replaces the volume.
+ */
 import { VOLUME_ROUTES, type VolumeView } from '@n3x/core/api/volume-routes';
 import { assert } from '@n3x/core/base/assert';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -12,8 +15,8 @@ const schema = VOLUME_ROUTES.createDetachedVolume.body.extend({ ...IN_PROJECT, d
 type Settings = z.infer<typeof schema>;
 
 /**
- * A restore or a failover puts another volume into its line, and `vm recreate-volumes` begins a later line. The resource
- * follows, so that no VM gets the old data.
+ * Returns the current volume of the resource's line, or of the later line that `vm recreate-volumes` began. The
+ * resource follows these replacements, so that no VM gets the old data.
  */
 async function viewOf({ cluster, id, state }: Task): Promise<VolumeView | undefined> {
   const all = (await cluster.volumes()).items.filter((one) => one.state !== 'deleting');
@@ -33,7 +36,10 @@ async function find(task: Task): Promise<Settings | undefined> {
   return { name, project: projectOf(vm ?? formerVm ?? ''), sizeMib, fsType, pool };
 }
 
-/** A VM renames the volume and takes it to other hosts, so `name` and `host` count only for a new one. */
+/**
+ * Returns what `find` would return for these settings. A VM renames the volume and takes it to other hosts, so `name`
+ * and `host` apply only at creation.
+ */
 function expected({ project, sizeMib, fsType, pool = DEFAULT_POOL }: Settings, { name }: Settings): Settings {
   return { name, project, sizeMib, fsType, pool };
 }
@@ -75,7 +81,7 @@ async function grow(task: Task, settings: Settings): Promise<Written> {
   return { finish: () => waitForVolumeWork(cluster.context, 'growing', id, cluster.deadline()) };
 }
 
-/** A volume that begins without a VM. Its id is its uid. */
+/** A volume that is created without a VM. Its id is its uid. */
 export const VOLUME: Resource<Settings> = {
   kind: 'volume',
   schema,
@@ -102,7 +108,7 @@ export const VOLUME: Resource<Settings> = {
   async delete({ cluster, id, state }) {
     if (state['deleteData'] !== true) return;
     await cluster.context.call('deleteVolume', { params: { ref: id } });
-    // A key of one project may not ask for a uid that does not exist.
+    // Poll the list, because a key that is limited to one project may not ask for a uid that does not exist.
     await cluster.until({ what: `volume ${id} to be gone`, show: `n3xctl volume show ${id}` }, async () =>
       (await cluster.context.call('listVolumes')).items.every(({ uid }) => uid !== id),
     );

@@ -1,4 +1,4 @@
-/** Checks a configuration against its schema, and says what is wrong with the names of tofu. */
+/** Checks a configuration against its schema, and reports errors with tofu's attribute names. */
 
 import { normalized } from '@n3x/core/api/normalize';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -8,7 +8,10 @@ import { toInput } from './convert.ts';
 import { type Path, UNKNOWN, valueAt } from './paths.ts';
 import { type Shape, stepsAlong } from './shape.ts';
 
-/** A URL with a login or a query. tofu does not tell a provider which variables are sensitive. */
+/**
+ * Matches a URL with credentials or a query, which errors must not quote. tofu does not tell a provider which variables
+ * are sensitive.
+ */
 const PRIVATE_URL = /^[^\s:/]*[:/].*[@?]/s;
 
 /** An attribute has a wrong value. */
@@ -30,7 +33,7 @@ export function checked<T>(schema: z.ZodType<T>, shape: Shape, values: unknown):
   const steps = stepsAlong(shape, issue.steps);
   const place = steps.map((step) => (typeof step === 'object' ? `.${step.name}` : `[${JSON.stringify(step)}]`));
   let { message } = issue;
-  // The message about a password never has the value.
+  // The schema's message for `passwordHash` never quotes the value, so it can stay.
   const isSensitive =
     issue.steps.at(-1) !== 'passwordHash' && steps.some((step) => typeof step === 'object' && step.isSensitive);
   const value = valueAt(input, issue.steps);

@@ -8,7 +8,10 @@ function isEmpty(value: unknown): boolean {
   return typeof value === 'object' && keysOf(value).length === 0;
 }
 
-/** A value with the names of the API, and without what the user has left out. {@link toTofu} restores it exactly. */
+/**
+ * Converts a value from tofu's attribute names to those of the API, and drops what the user left out. {@link toTofu}
+ * restores it exactly.
+ */
 export function fromTofu(shape: Shape, value: unknown): unknown {
   if ('of' in shape) return mapParts(value, (part) => fromTofu(shape.of, part));
   if (shape.type !== 'object' || !isRecord(value)) return value;
@@ -19,7 +22,7 @@ export function fromTofu(shape: Shape, value: unknown): unknown {
   return Object.fromEntries(given.map((field) => [field.key, fromTofu(field.shape, value[field.name])]));
 }
 
-/** A value with every attribute of its shape, and no other. Write-only attributes are null. */
+/** Converts a value for tofu: it gets every attribute of its shape, and no other. Write-only attributes are null. */
 export function toTofu(shape: Shape, value: unknown): unknown {
   if (value === UNKNOWN) return value;
   if ('of' in shape) {
@@ -33,8 +36,11 @@ export function toTofu(shape: Shape, value: unknown): unknown {
   );
 }
 
-/** Expressions give `false` or `[]` where the API wants a field to be left out. */
-function meansNothing({ use, schema }: Field, value: unknown): boolean {
+/**
+ * Whether a field must be left out of the API's input. Expressions give `false` or `[]` where the API accepts only an
+ * absent field.
+ */
+function isOmitted({ use, schema }: Field, value: unknown): boolean {
   if (value === undefined || use === 'computed') return true;
   const isBlank = typeof value === 'boolean' || (Array.isArray(value) && value.length === 0);
   return isBlank && schema instanceof z.ZodOptional && !schema.safeParse(value).success;
@@ -49,6 +55,6 @@ export function toInput(shape: Shape, value: unknown): unknown {
     return shape.takesNumbers && typeof value === 'string' && /^-?\d+$/.test(value) ? Number(value) : value;
   }
   if (!isRecord(value)) return value;
-  const given = shape.fields.filter((field) => !meansNothing(field, value[field.key]));
+  const given = shape.fields.filter((field) => !isOmitted(field, value[field.key]));
   return Object.fromEntries(given.map((field) => [field.key, toInput(field.shape, value[field.key])]));
 }

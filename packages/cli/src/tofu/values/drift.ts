@@ -1,4 +1,4 @@
-/** Tells a change of an object from another spelling of it. */
+/** Detects drift: distinguishes a real change of an object from a different spelling of the same settings. */
 import { isRecord } from '../../sdk/client/answers.ts';
 import { keysOf, valueAt } from './paths.ts';
 
@@ -10,7 +10,10 @@ export function alike(a: unknown, b: unknown): boolean {
   return keysOf(a, b).every((key) => alike(valueAt(a, [key]), valueAt(b, [key])));
 }
 
-/** What the user has `written`, with those parts of `actual` that are not as `expected`. So a plan shows only these. */
+/**
+ * Returns the user's `written` value, but with the parts of `actual` that differ from `expected`. A plan then shows
+ * only those parts.
+ */
 export function withDrift(written: unknown, expected: unknown, actual: unknown): unknown {
   if (alike(expected, actual)) return written;
   const part = (key: string | number) =>

@@ -25,7 +25,7 @@ export function keysOf(...values: unknown[]): Path {
   return [...new Set(keys)];
 }
 
-/** A list or an object with each part changed. Any other value stays as it is. */
+/** Maps `change` over the items of a list or the fields of an object. Returns any other value unchanged. */
 export function mapParts(value: unknown, change: (part: unknown, key: string | number) => unknown): unknown {
   if (Array.isArray(value)) return value.map(change);
   if (!isRecord(value)) return value;
@@ -37,9 +37,9 @@ export function isKnown(value: unknown): boolean {
   return value !== UNKNOWN && keysOf(value).every((key) => isKnown(valueAt(value, [key])));
 }
 
-/** The value if each unknown part turns out to be as it was before. */
-export function assumed(value: unknown, before: unknown): unknown {
-  return value === UNKNOWN ? before : mapParts(value, (part, key) => assumed(part, valueAt(before, [key])));
+/** Returns `value` with each unknown part replaced by the same part of `before`. */
+export function fillUnknowns(value: unknown, before: unknown): unknown {
+  return value === UNKNOWN ? before : mapParts(value, (part, key) => fillUnknowns(part, valueAt(before, [key])));
 }
 
 /** The paths in two values that fit a pattern, in which `*` is any key. A path ends early at an unknown part. */

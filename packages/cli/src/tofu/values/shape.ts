@@ -44,19 +44,22 @@ export function fieldsOf(schemas: z.core.$ZodShape, use?: Field['use']): Field[]
   }));
 }
 
-/** tofu has no unions. A block gets the fields of all alternatives, and the schema refuses a wrong mix. */
-function either(a: Shape, b: Shape): Shape {
+/**
+ * Merges two alternatives of a union into one shape, because tofu has no unions. A block gets the fields of all
+ * alternatives, and the schema refuses a wrong mix.
+ */
+function mergeShapes(a: Shape, b: Shape): Shape {
   if (a.type === 'object' && b.type === 'object') {
     const fields = [...Map.groupBy([...a.fields, ...b.fields], ({ key }) => key).values()].map(
       ([first, second]): Field => {
         assert(first !== undefined, 'a group has a member');
-        const shape = second === undefined ? first.shape : either(first.shape, second.shape);
+        const shape = second === undefined ? first.shape : mergeShapes(first.shape, second.shape);
         return { ...first, shape, use: first.use === second?.use ? first.use : 'optional' };
       },
     );
     return { type: 'object', fields };
   }
-  if ('of' in a && 'of' in b && a.type === b.type) return { type: a.type, of: either(a.of, b.of) };
+  if ('of' in a && 'of' in b && a.type === b.type) return { type: a.type, of: mergeShapes(a.of, b.of) };
   if (a.type === b.type) return a;
   assert(
     [a, b].every(({ type }) => type === 'string' || type === 'number'),
@@ -73,14 +76,17 @@ function shapeOf(schema: z.core.$ZodType): Shape {
   if (schema instanceof z.ZodObject) return { type: 'object', fields: fieldsOf(schema.shape) };
   if (schema instanceof z.ZodArray) return { type: 'list', of: shapeOf(schema.element) };
   if (schema instanceof z.ZodRecord) return { type: 'map', of: shapeOf(schema.valueType) };
-  if (schema instanceof z.ZodUnion) return schema.options.map(shapeOf).reduce(either);
+  if (schema instanceof z.ZodUnion) return schema.options.map(shapeOf).reduce(mergeShapes);
   const [example] = schema._zod.values ?? [];
   const type = example === undefined ? schema._zod.def.type : typeof example;
   assert(type === 'string' || type === 'number' || type === 'boolean', `tofu has a type for ${type}`);
   return { type: type === 'boolean' ? 'bool' : type };
 }
 
-/** The content if the shape is written as blocks. All objects are, because tofu ignores a typo within an attribute. */
+/**
+ * Returns the shape of the block, if tofu writes this shape as blocks. All objects are blocks, because tofu ignores a
+ * mistyped key within an attribute.
+ */
 export function blockOf(shape: Shape): ObjectShape | undefined {
   const inner = 'of' in shape ? shape.of : shape;
   return inner.type === 'object' ? inner : undefined;

@@ -1,8 +1,11 @@
-/** Chooses the jobs that a host begins, and the scheduled backups that it asks for. No target waits for another. */
+/**
+ * Chooses the backup jobs that a host starts, and the scheduled backups that it requests. Each backup target is handled
+ * independently.
+ */
 import type { BackupCommand } from '../../machine/backup/commands.ts';
 import { dataHostId, isDue } from '../../machine/backup/due.ts';
 import { awaitedVm } from '../../machine/backup/lost-snapshot.ts';
-import { hasRested } from '../../machine/backup/retries.ts';
+import { isBackoffOver } from '../../machine/backup/retries.ts';
 import { BACKUPS_MAX, isBetweenSlices, isLarge, jobInTheWay } from '../../machine/backup/turns.ts';
 import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
@@ -11,9 +14,9 @@ import type { BackupSchedule } from '../../model/backup/backup-schedule.ts';
 
 /** Maximum number of exports and imports of one host at a time. */
 const FILES_MAX = 4;
-/** A schedule's next backup waits this many ms for the one before it, and then runs beside it. */
+/** A schedule's next backup waits this many ms for the previous one, and then runs in parallel with it. */
 const PATIENCE_MS = 10 * 60_000;
-/** After the end of a backup, a check leaves its host this many ms to ask for the next one. */
+/** After a backup ends, a check waits this many ms, so that its host can request the next backup first. */
 const GAP_MS = 5_000;
 
 /** What a host knows when it chooses. */
@@ -23,9 +26,9 @@ export interface Choosing {
   readonly wallMs: number;
   /** The jobs of all hosts that wait or run, oldest first. */
   readonly active: readonly BackupJob[];
-  /** Whether this run of n3xd has begun a job. */
+  /** Whether this n3xd process has already started the job. */
   isBegun(job: BackupJob): boolean;
-  /** The latest moment of a schedule. */
+  /** The latest time at which a schedule was due. */
   slotMs(schedule: BackupSchedule): number;
 }
 
@@ -36,7 +39,10 @@ export interface Chosen {
   readonly due: Map<string, BackupCommand<'backupDue'>>;
 }
 
-/** `backups` are those that this host has for the target. */
+/**
+ * Returns the request for the next scheduled backup to a target, if one is due. `backups` are this host's active backup
+ * jobs for that target.
+ */
 function dueFor(
   { state, hostId, wallMs, slotMs }: Choosing,
   target: string,
@@ -45,7 +51,7 @@ function dueFor(
   const schedules = [...state.table('backupschedule').all()].filter(({ settings }) => settings.target === target);
   const isYoung = ({ createdAtMs }: BackupJob) => !inForce(state, 8) || Math.abs(wallMs - createdAtMs) < PATIENCE_MS;
   if (schedules.length === 0 || backups.some(isYoung)) return undefined;
-  // Each job holds a snapshot, so none is asked for that would only wait for a place.
+  // Each job holds a snapshot, so do not request a backup that would only wait for a free slot.
   const taken = backups.filter((job) => job.starts > 0 || !isLarge(state.vm(job.vm), job)).length;
   const parked = [...state.indexes.unassignedWithData].flatMap((name) => state.vm(name) ?? []);
   const vms = [...state.vmsOnHost(hostId), ...parked].filter(
@@ -62,13 +68,16 @@ function dueFor(
 /** Whether a job waits for nothing but other jobs. */
 function isReady({ state, wallMs, isBegun }: Choosing, job: BackupJob): boolean {
   if (job.state === 'running') return !isBegun(job);
-  if (!hasRested(job, wallMs) || awaitedVm(state, job) !== undefined) return false;
+  if (!isBackoffOver(job, wallMs) || awaitedVm(state, job) !== undefined) return false;
   const isRecent = ({ type, target, endedAtMs }: BackupJob): boolean =>
     type === 'backup' && target === job.target && endedAtMs !== undefined && Math.abs(wallMs - endedAtMs) < GAP_MS;
   return !isBetweenSlices(job) || ![...state.table('backup').all()].some(isRecent);
 }
 
-/** For each target, users' jobs come first, then schedules, and last the retention and the further slices of checks. */
+/**
+ * Chooses the jobs to start and the backups to request. For each target, users' jobs come first, then scheduled
+ * backups, and last the prunes and the remaining slices of checks.
+ */
 export function chooseJobs(choosing: Choosing): Chosen {
   const { state, hostId, isBegun } = choosing;
   let { active } = choosing;

@@ -4,14 +4,17 @@ import type { ClusterState } from '../../machine/state/state.ts';
 import type { BackupSchedule } from '../../model/backup/backup-schedule.ts';
 import { idsOf, type Listing, type SavedState, type Stored } from '../../model/backup/stored-backup.ts';
 
-/** Ids in the first target. */
+/** The snapshots that the second target lacks, by their ids in the first target. */
 export interface Missing {
   /** What a restore of the cluster needs: the newest backup of each VM, and the newest state. */
   readonly urgent: string[];
   readonly older: string[];
 }
 
-/** A copy has the tags and the time of its original. So has a second snapshot from a repeated job. */
+/**
+ * Returns a key that a backup shares with its copies, which keep its tags and time. A second snapshot from a repeated
+ * job has the same key.
+ */
 function identity({ vmUid, order, atMs }: Stored): string {
   return `${vmUid}/${order}/${atMs}`;
 }
@@ -25,11 +28,12 @@ function ofSchedule(state: ClusterState, schedule: BackupSchedule, { stored }: L
   return madeBy(schedule, own);
 }
 
-/** What the second target lacks. A backup that its next prune would delete does not count. */
+/** Returns the snapshots that the second target lacks. A backup that its next prune would delete does not count. */
 export function missingCopies(state: ClusterState, schedule: BackupSchedule, first: Listing, second: Listing): Missing {
-  // Of two snapshots with one identity, the first target keeps the first in this order longest.
+  // If two snapshots have the same identity, prefer the one that the first target keeps longest. The reversal puts it
+  // last, so it wins in the map.
   const originals = newestFirst(state, ofSchedule(state, schedule, first)).reverse();
-  // A copy takes the place of its original.
+  // An existing copy replaces its original in the map.
   const all = new Map([...originals, ...ofSchedule(state, schedule, second)].map((one) => [identity(one), one]));
   const kept = keptBy(state, schedule, newestFirst(state, [...all.values()]));
   const missing: Missing = { urgent: [], older: [] };

@@ -1,10 +1,13 @@
-/** How far a job is, and how long it still needs. */
+/** Tracks the progress of a backup job, and estimates its remaining time. */
 import type { Cursor, Progress } from '../../model/backup/backup-job.ts';
 import type { BackupAction } from '../../ports/backups.ts';
 
-/** The speed is that of the last one to two such times, in ms. An attempt first passes quickly over what is done. */
+/**
+ * The speed is averaged over the last one to two windows of this many ms. Older progress would mislead, because an
+ * attempt first skips quickly over work that is already done.
+ */
 const WINDOW_MS = 10 * 60_000;
-/** Fewer ms say too little about the speed. */
+/** Minimum measuring time in ms for an estimate. */
 const MEASURED_MS = 3_000;
 
 interface Sample {
@@ -12,7 +15,10 @@ interface Sample {
   readonly share: number;
 }
 
-/** The share of its job that is done when `share` of an action is. Both are from 0 to 1. A check counts all its slices. */
+/**
+ * Converts the completed fraction of an action to that of its whole job. Both are from 0 to 1. A check counts all its
+ * slices.
+ */
 export function shareOfJob(action: BackupAction, share: number): number {
   if (action.type !== 'copy') return share;
   const { before = 0, after = 0, ids } = action;
@@ -25,7 +31,7 @@ export class Pace {
   #newer: Sample | undefined;
   #share = 0;
   #totalBytes: number | undefined;
-  /** Up to here a check has read its backup. */
+  /** The position up to which a check has read its backup. */
   cursor: Cursor | undefined;
 
   /** `before` is the progress of earlier attempts. */
@@ -34,13 +40,16 @@ export class Pace {
     this.cursor = before?.cursor;
   }
 
-  /** The attempt has done `bytes` of its `totalBytes`. Earlier attempts have done what their total has beyond that. */
+  /**
+   * Records that this attempt has done `bytes` of its `totalBytes`. If an earlier attempt had a larger total, the
+   * difference counts as done.
+   */
   noteBytes(bytes: number, totalBytes: number, atMs: number): void {
     this.#totalBytes = Math.max(totalBytes, this.#totalBytes ?? 0);
     this.note(1 - (totalBytes - bytes) / Math.max(1, this.#totalBytes), atMs);
   }
 
-  /** This share of the job is done. */
+  /** Records that this fraction of the job is done. */
   note(share: number, atMs: number): void {
     this.#share = Math.min(1, Math.max(this.#share, share));
     if (this.#newer !== undefined && atMs - this.#newer.atMs < WINDOW_MS) return;
@@ -49,7 +58,10 @@ export class Pace {
     this.#newer = sample;
   }
 
-  /** Undefined until the first share is known. It has a time once the job has been seen to move. */
+  /**
+   * Returns the progress, or undefined before the first record. It includes `leftMs` once the job has measurably
+   * advanced.
+   */
   at(nowMs: number): Progress | undefined {
     if (this.#older === undefined) return undefined;
     const { cursor } = this;

@@ -1,4 +1,7 @@
-/** The steps of a running job. They follow from the state, and from what the driver has done for the job so far. */
+/**
+ * Decides the next step of a running backup job: an action for the driver, a wait, or its end. The step follows from
+ * the state, and from the results of the job's earlier actions.
+ */
 
 import { assert } from '../../base/assert.ts';
 import { firstFew } from '../../base/first-few.ts';
@@ -24,18 +27,21 @@ import type { BackupAction, BackupFacts, BackupResult } from '../../ports/backup
 import { isReadyForJob, type ObservedMirrors } from '../mirrors/content-step.ts';
 import { missingCopies, rewrittenCopies } from './copy-plan.ts';
 
-/** Time limits in ms: for a snapshot, which may be a full copy; for the log to learn of something; for a build and a boot. */
+/**
+ * Time limits in ms: for taking a snapshot, which may be a full copy; for a report to reach the log; and for the build
+ * and boot of a test.
+ */
 const SNAPSHOT_MS = 12 * 3_600_000;
 const REPORT_MS = 10 * 60_000;
 const TEST_MS = 120 * 60_000;
 /** Maximum number of snapshots that one action copies. */
 const COPIES_MAX = 500;
 
-/** A job that this run of n3xd has begun. */
-export interface Begun {
+/** A job that this n3xd process has started, with its results so far. */
+export interface StartedJob {
   readonly state: ClusterState;
   readonly job: BackupJob;
-  /** Of its actions so far, all of which went well. */
+  /** The results of its actions so far, all of which succeeded. */
   readonly results: readonly BackupResult[];
   /** Bytes of volumes that they have read or written. */
   readonly bytes: number;
@@ -49,7 +55,7 @@ export interface Begun {
 /** The end of a job. */
 export type End = { readonly type: 'end' } & Omit<BackupCommand<'backupEnd'>, 'type' | 'hostId' | 'job' | 'bytes'>;
 
-/** The job fails if it waits for `limitMs`. `what` says what has not happened then. */
+/** A wait. The job fails if it lasts for `limitMs`, and `what` then says what did not happen. */
 export interface Wait {
   readonly type: 'wait';
   readonly what: string;
@@ -72,7 +78,7 @@ function succeeded(message: string): End {
   return { type: 'end', ok: true, message };
 }
 
-function targetOf({ state, job }: Begun, name = job.target): BackupTarget {
+function targetOf({ state, job }: StartedJob, name = job.target): BackupTarget {
   const target = state.table('backuptarget').get(name);
   assert(target !== undefined, 'a target stays while a job uses it');
   return target;
@@ -84,7 +90,7 @@ export function createdVm(state: ClusterState, { creates }: BackupJob): Vm | und
   return vm?.uid === creates?.uid && vm?.deleting === false ? vm : undefined;
 }
 
-function manifestOf({ state, job }: Begun, snapshot: Snapshot | undefined): Manifest {
+function manifestOf({ state, job }: StartedJob, snapshot: Snapshot | undefined): Manifest {
   assert(job.saved !== undefined && state.cluster !== undefined, 'an active job that saves a VM has its spec');
   const volumes = (snapshot?.parts ?? []).map(({ name, sizeMib, fsType, madeAs, usedMib }) => ({
     name,
@@ -97,13 +103,13 @@ function manifestOf({ state, job }: Begun, snapshot: Snapshot | undefined): Mani
   return { format: 1, ...job.saved, cluster: state.cluster.id, atMs, consistency, volumes };
 }
 
-function factsOf({ state, job: { schedule, index, snapshot } }: Begun): BackupFacts {
+function factsOf({ state, job: { schedule, index, snapshot } }: StartedJob): BackupFacts {
   const since = state.table('backupschedule').get(schedule)?.createdIndex;
-  // A job may have got its snapshot after later jobs.
+  // Order by the snapshot, because a job may have got its snapshot after later jobs did.
   const order = snapshot === undefined ? index : snapshotIndex(snapshot);
   return {
     cluster: state.cluster?.name ?? '',
-    // Until then, an older build may make a later backup without it.
+    // Omit the order before command format 6, because an older build may still make a later backup without one.
     order: inForce(state, 6) ? order : undefined,
     schedule: schedule ?? null,
     scheduleIndex: since !== undefined && since < index ? since : undefined,
@@ -114,7 +120,10 @@ function noteOf(snapshot: Snapshot | undefined): string {
   return snapshot?.moment?.note === undefined ? '' : `; ${snapshot.moment.note}`;
 }
 
-/** The end of a job, with what its last action has done about templates. Their names may be of other projects. */
+/**
+ * Adds to a job's end what its last action did about templates. The message gives only their number, because their
+ * names may belong to other projects.
+ */
 function withTemplates(end: End, { templates }: BackupResult = {}): End {
   if (templates === undefined) return end;
   const { saved, added, hasSteps, failure } = templates;
@@ -131,7 +140,7 @@ function withTemplates(end: End, { templates }: BackupResult = {}): End {
   };
 }
 
-function backupStep(begun: Begun, snapshot: Snapshot | undefined): Step {
+function backupStep(begun: StartedJob, snapshot: Snapshot | undefined): Step {
   const { state, job, results, bytes } = begun;
   const manifest = manifestOf(begun, snapshot);
   const made = results[0]?.made;
@@ -167,15 +176,17 @@ function backupStep(begun: Begun, snapshot: Snapshot | undefined): Step {
   return withTemplates(end, results[0]);
 }
 
-function exportStep(begun: Begun, snapshot: Snapshot | undefined): Step {
+function exportStep(begun: StartedJob, snapshot: Snapshot | undefined): Step {
   const manifest = manifestOf(begun, snapshot);
   if (begun.results.length === 0) return { type: 'export', job: begun.job.name, manifest, snapshot };
   const names = manifest.volumes.map(({ name }) => name);
   return succeeded(`${names.length === 0 ? 'its spec' : `its spec and ${names.join(', ')}`}${noteOf(snapshot)}`);
 }
 
-/** A step of a job that reads a snapshot. A VM without volumes has none. */
-function withSnapshot(begun: Begun, step: (begun: Begun, snapshot: Snapshot | undefined) => Step): Step {
+/**
+ * Runs `step` once the job's snapshot is readable, and otherwise waits or fails. A VM without volumes has no snapshot.
+ */
+function withSnapshot(begun: StartedJob, step: (begun: StartedJob, snapshot: Snapshot | undefined) => Step): Step {
   if (begun.job.snapshot === undefined) return step(begun, undefined);
   const snapshot = begun.state.table('snapshot').get(begun.job.snapshot);
   const mayGetOther = awaitedVm(begun.state, begun.job) && ({ isPassing: true } as const);
@@ -187,9 +198,9 @@ function withSnapshot(begun: Begun, step: (begun: Begun, snapshot: Snapshot | un
   return step(begun, snapshot);
 }
 
-/** The VM of a test boots. The end of the job deletes it. */
-function testStep({ job, hasBooted }: Begun, { status, generation, spec }: Vm): Step {
-  // An earlier n3xd may have planned the test.
+/** Boots the VM of a restore test, and waits for the outcome. The VM is deleted when the job ends. */
+function testStep({ job, hasBooted }: StartedJob, { status, generation, spec }: Vm): Step {
+  // This probe proves nothing about the boot. An earlier version of n3xd may have planned such a test.
   if (spec.readiness.type === 'process')
     return failed('its boot was not checked, because it has only the probe process');
   const offer = { type: 'backupBoot', hostId: job.hostId, job: job.name } as const;
@@ -207,13 +218,16 @@ function testStep({ job, hasBooted }: Begun, { status, generation, spec }: Vm): 
   );
 }
 
-/** The wait until a job may write these volumes; undefined when it may. */
-function mirrorWait({ state, mirrors }: Begun, volumes: readonly VmVolume[]): Step | undefined {
+/** Returns a wait while the mirror of one of these volumes is not ready for the job to write; otherwise undefined. */
+function mirrorWait({ state, mirrors }: StartedJob, volumes: readonly VmVolume[]): Step | undefined {
   const late = volumes.find((volume) => !isReadyForJob(state, volume, mirrors));
   return late && { type: 'wait', what: `the mirror of ${late.name} was not ready on its hosts`, limitMs: REPORT_MS };
 }
 
-/** The step after a job has written its volumes, while the log lacks some. */
+/**
+ * Waits until the log has recorded the volumes that the job has written. Fails if one of their mirrors was replaced
+ * meanwhile.
+ */
 function reportWait(volumes: readonly VmVolume[], last: BackupAction | undefined): Step {
   const written = last !== undefined && 'volumes' in last ? last.volumes : [];
   const lost = volumes.find(({ mirror }, at) => mirror?.name !== written[at]?.mirror?.name);
@@ -225,14 +239,15 @@ function withData<T extends VmVolume>({ empty }: BackupJob, volumes: readonly T[
   return volumes.filter(({ uid }) => !empty?.includes(uid));
 }
 
-/** The step, and at the end of a job the volumes that have no data. */
-function namingEmpty({ empty }: BackupJob, vm: Vm, step: Step): Step {
+/** If `step` ends the job, appends the names of the volumes that stay empty because the backup excluded them. */
+function withEmptyVolumeNote({ empty }: BackupJob, vm: Vm, step: Step): Step {
   const names = vmVolumes(vm).flatMap(({ uid, name }) => (empty?.includes(uid) ? name : []));
   if (step.type !== 'end' || names.length === 0) return step;
   return { ...step, message: `${step.message}; excluded from the backup, and so empty: ${firstFew(names, 4)}` };
 }
 
-function fillStep(begun: Begun, last: BackupAction | undefined): Step {
+/** Returns the next step of a job that writes the volumes of a new VM: a restore, an import or a test. */
+function fillStep(begun: StartedJob, last: BackupAction | undefined): Step {
   const { state, job, results, bytes } = begun;
   const vm = createdVm(state, job);
   if (vm === undefined) return failed(`VM ${job.creates?.name} was deleted`);
@@ -244,11 +259,15 @@ function fillStep(begun: Begun, last: BackupAction | undefined): Step {
     return { type: 'restore', job: job.name, target: targetOf(begun), backup: job.backup, volumes };
   }
   if (volumes.some(({ origin }) => origin?.type === 'outside')) return reportWait(volumes, last);
-  return namingEmpty(job, vm, job.type === 'test' ? testStep(begun, vm) : succeeded(`wrote ${sizeText(bytes)}`));
+  return withEmptyVolumeNote(
+    job,
+    vm,
+    job.type === 'test' ? testStep(begun, vm) : succeeded(`wrote ${sizeText(bytes)}`),
+  );
 }
 
-/** The log ends the job when it exchanges the volumes. */
-function inPlaceStep(begun: Begun, replaces: Replaces, last: BackupAction | undefined): Step {
+/** Returns the next step of a restore into an existing VM. The log ends the job when it swaps the volumes. */
+function inPlaceStep(begun: StartedJob, replaces: Replaces, last: BackupAction | undefined): Step {
   const { state, job, results, bytes } = begun;
   const exchange = exchangeOf(state, job, replaces);
   if (typeof exchange === 'string') return failed(exchange);
@@ -264,7 +283,7 @@ function inPlaceStep(begun: Begun, replaces: Replaces, last: BackupAction | unde
   return { type: 'wait', what: `VM ${vm.name} has not stopped`, limitMs, ...(next !== 'stopping' && { offer }) };
 }
 
-function verifyStep(begun: Begun): Step {
+function verifyStep(begun: StartedJob): Step {
   const { name, backup, slices: after = 'none', progress } = begun.job;
   if (begun.results.length === 0)
     return {
@@ -280,7 +299,7 @@ function verifyStep(begun: Begun): Step {
   return succeeded(`the repository is intact, and all ${sizeText(begun.bytes)} of the backup match their checksums`);
 }
 
-function deleteStep(begun: Begun): Step {
+function deleteStep(begun: StartedJob): Step {
   const { job, results } = begun;
   const target = targetOf(begun);
   const listing = results[0]?.listing;
@@ -291,16 +310,20 @@ function deleteStep(begun: Begun): Step {
   return { type: 'forget', job: job.name, target, ids };
 }
 
-function wholeIn(stored: readonly Stored[]): number {
+function countWhole(stored: readonly Stored[]): number {
   return stored.filter(({ isWhole }) => isWhole).length;
 }
 
-/** No backup of this cluster runs on the target meanwhile. `forgotten` has the ids of the job's last action. */
-function pruneStep(begun: Begun, forgotten: readonly string[]): Step {
+/**
+ * Returns the next step of a prune. No backup of this cluster runs on the target meanwhile. `forgotten` has the ids
+ * that the job's last action deleted.
+ */
+function pruneStep(begun: StartedJob, forgotten: readonly string[]): Step {
   const { state, job, results, isRepeated } = begun;
   const target = targetOf(begun);
   const listing = results[0]?.listing;
-  // restic copies a backup without the data that its source has lost. Such a copy must not push out a sound one.
+  // Check a target that receives copies first. restic copies a backup even if its source has lost data, and such a copy
+  // must not displace an intact one.
   const checks = target.unreadable === undefined && getsCopies(state, target.name);
   if (listing === undefined) return { type: 'list', job: job.name, target, checks };
   if (listing.gap !== undefined) return failed(listing.gap);
@@ -317,28 +340,31 @@ function pruneStep(begun: Begun, forgotten: readonly string[]): Step {
       mayStay: getsOnlyCopies(state, target.name),
     };
   const gone = new Set(forgotten);
-  const count = wholeIn(listing.stored.filter(({ id }) => gone.has(id)));
+  const count = countWhole(listing.stored.filter(({ id }) => gone.has(id)));
   const held = target.unreadable === undefined ? '' : '; none expires until `n3xctl backup verify` passes';
   const missing = vanished(state, target.name, listing.stored).slice(0, VANISHED_MAX);
   return {
-    ...succeeded(`deleted ${count} of ${wholeIn(listing.stored)} backups${held}`),
+    ...succeeded(`deleted ${count} of ${countWhole(listing.stored)} backups${held}`),
     ...(missing.length > 0 && { vanished: missing }),
   };
 }
 
 function rewrittenText(copies: readonly Stored[], target: string): string {
   const ids = copies.map(({ id }) => shortId(id));
-  const wayOut = `run \`n3xctl backup delete ${ids[0]} --target ${target}\` for each, and n3x copies them again`;
-  return `another program, such as restic repair, has changed these copies, so they may lack data: ${firstFew(ids, 12)}; ${wayOut}`;
+  const remedy = `run \`n3xctl backup delete ${ids[0]} --target ${target}\` for each, and n3x copies them again`;
+  return `another program, such as restic repair, has changed these copies, so they may lack data: ${firstFew(ids, 12)}; ${remedy}`;
 }
 
-/** No prune of this cluster runs on either target meanwhile. Each snapshot is tried once. */
-function copyStep(begun: Begun): Step {
+/**
+ * Returns the next step of copying a schedule's backups to its second target. No prune of this cluster runs on either
+ * target meanwhile. Each snapshot is tried once.
+ */
+function copyStep(begun: StartedJob): Step {
   const { state, job, results } = begun;
   const schedule = state.table('backupschedule').get(job.schedule);
   assert(schedule !== undefined, 'a copy ends with its schedule');
   const copy = { type: 'copy', job: job.name, target: targetOf(begun), source: targetOf(begun, job.source) } as const;
-  // Later backups are left to the next job, so that this one ends.
+  // Keep the first listing of the source, so that this job ends. Later backups are left to the next job.
   const first = results[0]?.sourceListing;
   const second = results.findLast(({ listing }) => listing)?.listing;
   if (first === undefined || second === undefined) return { ...copy, ids: [] };
@@ -347,7 +373,8 @@ function copyStep(begun: Begun): Step {
   const left = [urgent, older].map((some) => some.filter((id) => !tried.has(id)));
   const ids = left.find(({ length }) => length > 0)?.slice(0, COPIES_MAX);
   if (ids !== undefined) return { ...copy, ids, before: tried.size, after: left.flat().length - ids.length };
-  // The copied state may be older than this target, whose key would then open none of its secrets.
+  // Also save the current cluster state. The copied state may be older than this target, whose key would then open none
+  // of its secrets.
   const saved = results.at(-1)?.state;
   if (saved === undefined)
     return { type: 'saveState', job: job.name, target: copy.target, templates: templatesFor(state, job, true) };
@@ -366,7 +393,7 @@ function copyStep(begun: Begun): Step {
 }
 
 /** The next step of a job without an action in progress. `last` is its previous action. */
-export function nextStep(begun: Begun, last: BackupAction | undefined): Step {
+export function nextStep(begun: StartedJob, last: BackupAction | undefined): Step {
   const { job, isRepeated } = begun;
   if (job.target === undefined && isRepeated) return failed(`n3xd on ${job.host} was restarted: try again`);
   switch (job.type) {

@@ -20,17 +20,20 @@ import { createdVm, type End, failed, nextStep, type Step, type Wait } from './s
 
 /** Time in ms between two reports of progress. */
 const PROGRESS_MS = 5_000;
-/** An export or import whose client moves no data. */
+/** The wait of an export or import while its client transfers no data. */
 const STALLED: Wait = { type: 'wait', what: 'no data has moved', limitMs: 60 * 60_000 };
-/** The action of a cancelled job may hang on a disk. */
+/** The wait for the action of a cancelled job, which may hang on a disk. */
 const BLOCKED: Wait = { type: 'wait', what: 'the previous job with this target has not stopped', limitMs: 10 * 60_000 };
 
-/** A call into a failed pool may never return, and other pools need the job's target. */
+/**
+ * The wait while a job's pool has failed. It is short, because a call into that pool may never return, and jobs of
+ * other pools need the target.
+ */
 const IN_FAILED_POOL: Wait = { type: 'wait', what: 'its pool has failed, and was not back', limitMs: 60_000 };
 
-/** An attempt that this run of n3xd has asked to begin. */
+/** An attempt of a job that this n3xd process has asked to start. */
 interface Task {
-  /** The job is begun once the log counts more starts. */
+  /** The job's `starts` at the time of the request. The attempt has begun once the log shows a higher number. */
   readonly startsBefore: number;
   readonly askedAtMs: number;
   readonly results: BackupResult[];
@@ -58,13 +61,13 @@ function volumesOf(action: BackupAction | undefined): readonly Pooled[] {
   return action?.type === 'restore' ? action.volumes : [];
 }
 
-/** One action at a time for each job. */
+/** Runs one action at a time for each job. */
 export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
   readonly #mirrors: MirrorWorker;
   readonly #tasks = new Map<string, Task>();
-  /** The latest and the next moment of each schedule. A changed schedule is a new object. */
+  /** The latest and the next due time of each schedule. A changed schedule is a new object, so it is computed again. */
   readonly #slots = new WeakMap<BackupSchedule, ReturnType<typeof slotsAround>>();
-  /** Only a running job waits for other objects than jobs. */
+  /** While a job runs, any change of the state wakes the worker. Otherwise only a change of the jobs does. */
   protected override readonly schedule: Schedule = {
     needs: 'backups',
     pollTicks: 20,
@@ -119,7 +122,7 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
       isBegun: (job) => isBegun(job, this.#tasks.get(job.name)),
       slotMs: (schedule) => this.#slotMs(schedule, wallMs),
     });
-    for (const job of starts) this.#ask(job, turn.nowMs);
+    for (const job of starts) this.#requestStart(job, turn.nowMs);
     for (const [target, command] of due) this.host.offer(`backupDue/${target}`, command);
   }
 
@@ -131,7 +134,7 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
     return slots.lastMs;
   }
 
-  #ask({ name, hostId, starts, progress }: BackupJob, nowMs: number): void {
+  #requestStart({ name, hostId, starts, progress }: BackupJob, nowMs: number): void {
     const idle = { token: undefined, waits: undefined, end: undefined };
     const task = {
       ...idle,
@@ -147,7 +150,7 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
     this.host.offer(`backupStart/${name}`, { type: 'backupStart', hostId, job: name, starts });
   }
 
-  /** The log has ended the attempt. */
+  /** Drops an attempt that the log has ended, and cancels its action. */
   #forget(job: string, { token, end }: Task): void {
     this.#tasks.delete(job);
     if (token !== undefined) this.host.ports.backups?.cancel(token);
@@ -184,7 +187,7 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
     });
   }
 
-  /** Takes the next step. Returns the end, once the job has come to it. */
+  /** Takes the next step. Returns the job's end once it is reached. */
   #work({ state, nowMs }: WholeTurn, job: BackupJob, task: Task): End | undefined {
     const step = this.#step(state, job, task);
     if (step === undefined || step.type === 'end') return step;
@@ -201,7 +204,10 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
     return nowMs - task.waits.sinceMs < limitMs ? undefined : failed(`${what} within ${limit}`);
   }
 
-  /** Undefined while the driver works with a target. The driver ends an action whose target stays silent. */
+  /**
+   * Returns the job's next step, or undefined while the driver is working on a target. That needs no time limit here,
+   * because the driver ends an action whose target stays silent.
+   */
   #step(state: ClusterState, job: BackupJob, task: Task): Step | undefined {
     const exchange = job.replaces && exchangeOf(state, job, job.replaces);
     if (typeof exchange === 'string') return failed(exchange);
@@ -224,7 +230,9 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
     return nextStep({ state, job, results, bytes, hasBooted, mirrors, isRepeated: task.startsBefore > 0 }, task.last);
   }
 
-  /** Whether a cancelled action is in the way. A restore waits only for an earlier attempt of its own. */
+  /**
+   * Whether a cancelled action that is still running blocks this job. A restore waits only for its own earlier attempt.
+   */
   #isBlocked(state: ClusterState, { name, type, target }: BackupJob): boolean {
     return [...this.running].some(([token, action]) => {
       if (this.#tasks.get(action.job)?.token === token) return false;

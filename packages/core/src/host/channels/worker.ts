@@ -1,4 +1,4 @@
-/** The worker that sends the messages which the leader has given to this host. */
+/** The worker that sends the notifications which the leader has assigned to this host. */
 import type { ClusterState } from '../../machine/state/state.ts';
 import { clip } from '../../machine/state/transaction.ts';
 import { NOTICE_TEXT_MAX, noticesOf } from '../../model/channel/channel.ts';

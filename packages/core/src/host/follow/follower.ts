@@ -1,6 +1,7 @@
 /**
- * The leader's work for one version of a follow. Everything that it remembers belongs to that version, so a new version or
- * a new leader begins with a fresh fetch. A commit thus never begins, or goes on after a wait, unless it has just been the head of the branch.
+ * Drives one version of a follow on the leader. All its memory belongs to that version, so a new version or a new
+ * leader starts with a fresh fetch. A commit therefore begins, or continues after a wait, only if it has just been the
+ * head of the branch.
  */
 import { type BackoffLimits, backoffDelay } from '../../base/backoff.ts';
 import { dueLags, lagsOf } from '../../machine/follow/behind.ts';
@@ -24,8 +25,11 @@ import type { FetchedHead, FollowAction, FollowOutcome } from '../../ports/follo
 import type { WholeTurn } from '../worker.ts';
 import { afterRequest, headRefusal, refusal, setbackOf } from './judge.ts';
 
-/** Between two entries about the cause of one trouble. Some messages of Git differ at each attempt. */
-const NEW_CAUSE: BackoffLimits = [10_000, 3_600_000];
+/**
+ * Back-off between two log entries that update the cause of the same trouble. Some messages of Git differ at each
+ * attempt.
+ */
+const NEW_CAUSE_BACKOFF: BackoffLimits = [10_000, 3_600_000];
 
 /** Begins and ends the actions of a follower. */
 export interface Actions {
@@ -36,7 +40,7 @@ export interface Actions {
 /** The state and the clocks of one run. */
 export type Now = Pick<WholeTurn, 'state' | 'nowMs' | 'wallMs'>;
 
-/** An action that is repeated. Times are monotonic. */
+/** A slot for one action at a time, with its last outcome and its back-off. Times are monotonic. */
 interface Lane {
   token?: number | undefined;
   outcome?: FollowOutcome | undefined;
@@ -48,25 +52,25 @@ function newLane(): Lane {
   return { attempts: 0, notBeforeMs: Number.NEGATIVE_INFINITY };
 }
 
-/** It fetches in one lane. The other one plans the fetched head, or makes the next request. */
+/** Runs two lanes. The fetch lane polls the branch. The work lane plans the fetched head, or sends the next request. */
 export class Follower {
   readonly follow: Follow;
   readonly #actions: Actions;
   readonly #fetch = newLane();
   #work = newLane();
-  /** The commit that the lane of work is for. */
+  /** The commit that the work lane is for. */
   #commit: string | undefined;
-  /** Monotonic time since when the present request or gate has been open. */
+  /** Monotonic time at which the current request, or the wait for guests, began. */
   #sinceMs: number | undefined;
   /** Monotonic time of its first run. */
-  #bornMs: number | undefined;
+  #firstRunMs: number | undefined;
 
   constructor(follow: Follow, actions: Actions) {
     this.follow = follow;
     this.#actions = actions;
   }
 
-  /** Takes the end of an action, if it is one of its own. */
+  /** Records the outcome of an action, if this follower began it. */
   done(token: number, outcome: FollowOutcome, nowMs: number): void {
     const lane = [this.#fetch, this.#work].find((one) => one.token === token);
     if (lane === undefined) return;
@@ -88,26 +92,26 @@ export class Follower {
   /** Begins the actions that are due. Returns the step that the log needs, if any. */
   next(now: Now): FollowControl | undefined {
     const { follow } = this;
-    this.#bornMs ??= now.nowMs;
+    this.#firstRunMs ??= now.nowMs;
     if (follow.paused) return undefined;
     if (!isChanging(follow) && lagsOf(now.state, follow).length < (follow.behind?.length ?? 0))
       return { type: 'advance' };
     if (isChanging(follow) && !isReplaceable(now.state, follow))
-      return follow.trouble === undefined ? this.#ofChange(follow, now) : { type: 'trouble' };
+      return follow.trouble === undefined ? this.#stepForChange(follow, now) : { type: 'trouble' };
     this.#repeat(this.#fetch, { type: 'fetch', follow }, now.nowMs);
     const fetched = this.#fetch.outcome;
     if (fetched === undefined) return undefined;
     if (fetched.type !== 'fetched') return this.#trouble(now, setbackOf(fetched)?.message ?? '');
-    if (fetched.head.commit !== follow.head) return this.#ofNewHead(fetched.head, now);
+    if (fetched.head.commit !== follow.head) return this.#stepForNewHead(fetched.head, now);
     if (follow.trouble !== undefined) return { type: 'trouble' };
-    return isChanging(follow) ? this.#ofChange(follow, now) : this.#ofLags(now);
+    return isChanging(follow) ? this.#stepForChange(follow, now) : this.#stepForLags(now);
   }
 
   #repeat(lane: Lane, action: FollowAction, nowMs: number): void {
     if (lane.token === undefined && nowMs >= lane.notBeforeMs) lane.token = this.#actions.begin(action);
   }
 
-  /** The lane of work. What it has done for another commit no longer matters. */
+  /** Returns the work lane for a commit. If the lane was for another commit, it is cancelled and reset. */
   #workFor(commit: string | undefined): Lane {
     if (this.#commit === commit) return this.#work;
     if (this.#work.token !== undefined) this.#actions.cancel(this.#work.token);
@@ -117,18 +121,21 @@ export class Follower {
     return this.#work;
   }
 
-  /** Only another cause is stored, so a server that is away for a day costs one entry. */
+  /**
+   * Returns the step that records a trouble, unless its cause is already stored or was updated too recently. So a Git
+   * server that is down for a day costs one log entry.
+   */
   #trouble({ state, nowMs }: Now, cause: string, commit?: string): FollowControl | undefined {
     const { trouble } = this.follow;
     const message = clip(cause, FOLLOW_TEXT_MAX);
     if (!inForce(state, UNATTENDED_SINCE)) return trouble === undefined ? { type: 'trouble', message } : undefined;
-    const isEarly = nowMs - (this.#bornMs ?? nowMs) < backoffDelay((trouble?.changes ?? 0) + 1, NEW_CAUSE);
-    const isTold = trouble !== undefined && (isEarly || trouble.message === message);
-    return isTold ? undefined : { type: 'trouble', message, commit };
+    const isEarly = nowMs - (this.#firstRunMs ?? nowMs) < backoffDelay((trouble?.changes ?? 0) + 1, NEW_CAUSE_BACKOFF);
+    const isRecorded = trouble !== undefined && (isEarly || trouble.message === message);
+    return isRecorded ? undefined : { type: 'trouble', message, commit };
   }
 
-  /** Lets hosts or a guest catch up. A guest needs a new plan of its commit. */
-  #ofLags(now: Now): FollowControl | undefined {
+  /** Returns the step that lets lagging hosts or a lagging guest catch up. A guest needs a new plan of its commit. */
+  #stepForLags(now: Now): FollowControl | undefined {
     const { follow } = this;
     const due = dueLags(now.state, follow, now.wallMs);
     const commit = due[0]?.commit;
@@ -143,7 +150,8 @@ export class Follower {
     return undefined;
   }
 
-  #ofNewHead(head: FetchedHead, now: Now): FollowControl | undefined {
+  /** Plans a newly fetched head, and returns the step that records its plan, its refusal or a trouble. */
+  #stepForNewHead(head: FetchedHead, now: Now): FollowControl | undefined {
     const { follow } = this;
     const { commit, subject } = head;
     const lane = this.#workFor(commit);
@@ -152,7 +160,7 @@ export class Follower {
     if (lane.outcome?.type === 'planned') return { type: 'plan', commit, subject, plan: lane.outcome.plan };
     const setback = lane.outcome && setbackOf(lane.outcome);
     if (setback?.retriable === false) return refusal(head, 'refused', setback.message);
-    // The fetch works again, and the evaluation may take an hour.
+    // Clear an earlier trouble now: the fetch works again, and the evaluation may take an hour.
     const isOver = follow.trouble !== undefined && follow.trouble.commit !== commit;
     if (isOver && inForce(now.state, UNATTENDED_SINCE)) return { type: 'trouble' };
     if (keyProblem(now.state, follow, now.wallMs) === undefined)
@@ -161,7 +169,11 @@ export class Follower {
     return cause === undefined ? undefined : this.#trouble(now, cause, commit);
   }
 
-  #ofChange(follow: Changing, { state, nowMs, wallMs }: Now): FollowControl | undefined {
+  /**
+   * Advances the commit that is being deployed: tracks the window, sends the next request, and fails a step that takes
+   * too long.
+   */
+  #stepForChange(follow: Changing, { state, nowMs, wallMs }: Now): FollowControl | undefined {
     const { settings, change } = follow;
     const coming = settings.window && !goesBack(change) ? nextOpening(settings.window, wallMs) : undefined;
     const opening = isWithin(coming, wallMs) ? coming : undefined;

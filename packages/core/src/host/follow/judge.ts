@@ -1,4 +1,4 @@
-/** What the leader makes of a fetched head, and of the outcomes of its actions. */
+/** Decides how a follow reacts to a fetched head of its branch, and to the outcomes of its actions. */
 import { ERROR_CODES, type ErrorBody } from '../../base/errors.ts';
 import { type FollowControl, waitSchema } from '../../machine/follow/commands.ts';
 import { clip } from '../../machine/state/transaction.ts';
@@ -6,8 +6,11 @@ import { shortCommit } from '../../model/follow/branch.ts';
 import { FOLLOW_TEXT_MAX, type Follow, type NamedCommit, type Outcome } from '../../model/follow/follow.ts';
 import type { FetchedHead, FollowOutcome } from '../../ports/follow.ts';
 
-/** Refusals that say nothing about the commit. A VM that is changing hosts, for example, is a conflict. */
-const PASSING: ReadonlySet<unknown> = new Set([
+/**
+ * Transient errors, which say nothing about the commit. A VM that is moving between hosts, for example, causes a
+ * conflict.
+ */
+const TRANSIENT_CODES: ReadonlySet<unknown> = new Set([
   ERROR_CODES.conflict,
   ERROR_CODES.noQuorum,
   ERROR_CODES.timeout,
@@ -17,21 +20,21 @@ const PASSING: ReadonlySet<unknown> = new Set([
   ERROR_CODES.unauthenticated,
 ]);
 
-/** An outcome that is no success. */
+/** A failed or refused action. */
 export interface Setback {
   readonly message: string;
   readonly retriable: boolean;
 }
 
-function isPassing({ code, details }: ErrorBody): boolean {
-  return PASSING.has(details?.['errorCode'] ?? code);
+function isTransient({ code, details }: ErrorBody): boolean {
+  return TRANSIENT_CODES.has(details?.['errorCode'] ?? code);
 }
 
-/** Undefined for a success. */
+/** Returns the failure or refusal in an outcome; undefined for a success. */
 export function setbackOf(outcome: FollowOutcome): Setback | undefined {
   if (outcome.type === 'failed') return { ...outcome, message: clip(outcome.message, FOLLOW_TEXT_MAX) };
   if (outcome.type !== 'refused') return undefined;
-  return { message: clip(outcome.error.message, FOLLOW_TEXT_MAX), retriable: isPassing(outcome.error) };
+  return { message: clip(outcome.error.message, FOLLOW_TEXT_MAX), retriable: isTransient(outcome.error) };
 }
 
 /** The step that refuses a commit. */
@@ -43,7 +46,7 @@ export function refusal(
   return { type: 'refuse', commit, subject, result, message };
 }
 
-/** Why a new head must not even be evaluated; undefined when it may. */
+/** Returns the step that refuses a new head without evaluating it; undefined if it may be evaluated. */
 export function headRefusal(follow: Follow, head: FetchedHead): FollowControl | undefined {
   const { name, settings, base = '', accepted, deployed, retries, outcomes } = follow;
   if (settings.signers !== undefined && !head.isSigned)
@@ -53,10 +56,10 @@ export function headRefusal(follow: Follow, head: FetchedHead): FollowControl | 
       'none of the allowed signers has signed it: push a commit that one of them has signed with `git commit -S`',
     );
   if (!head.descends && accepted !== head.commit) {
-    const wayOut = `push a commit on top of that one, or accept the new history with \`n3xctl follow approve ${name}\``;
-    return refusal(head, 'rewritten', `the history of the branch no longer contains ${shortCommit(base)}: ${wayOut}`);
+    const remedy = `push a commit on top of that one, or accept the new history with \`n3xctl follow approve ${name}\``;
+    return refusal(head, 'rewritten', `the history of the branch no longer contains ${shortCommit(base)}: ${remedy}`);
   }
-  // The branch can return to a failed commit, when somebody removes a refused one.
+  // The head can return to a failed commit, if somebody removes a refused commit on top of it.
   const last = outcomes.findLast(({ result }) => result === 'deployed' || result === 'returned');
   const hasFailed = head.commit === base && (deployed?.commit !== base || last?.result === 'returned') && !retries;
   return hasFailed
@@ -64,7 +67,10 @@ export function headRefusal(follow: Follow, head: FetchedHead): FollowControl | 
     : undefined;
 }
 
-/** The step that an ended request calls for. Undefined if the log has its effect, or if it can be repeated. */
+/**
+ * Returns the step that follows a finished request. Undefined if the log already has its effect, or if it can be
+ * retried.
+ */
 export function afterRequest(outcome: FollowOutcome): FollowControl | undefined {
   if (outcome.type === 'requested') return outcome.changed ? undefined : { type: 'skip' };
   const on = outcome.type === 'refused' ? waitSchema.safeParse(outcome.error.details?.['waitsFor']).data : undefined;

@@ -1,4 +1,7 @@
-/** The worker of follows. The leader moves them on, and every host reports if it runs another system than it got from one. */
+/**
+ * The worker of follows. The leader advances them. Every host reports when its running system differs from the one that
+ * a follow gave it.
+ */
 import type { ClusterState } from '../../machine/state/state.ts';
 import { type Follow, hasBegun } from '../../model/follow/follow.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
@@ -6,7 +9,7 @@ import type { FollowAction } from '../../ports/follow.ts';
 import { type Schedule, type WholeTurn, Worker } from '../worker.ts';
 import { type Actions, Follower } from './follower.ts';
 
-/** It sees a change of a follow immediately, and the progress of hosts and guests at its next poll. */
+/** It reacts to a change of a follow immediately, and to the progress of hosts and guests at its next poll. */
 export class FollowWorker extends Worker<'follow', FollowAction, WholeTurn> {
   /** By the name of the follow. */
   readonly #followers = new Map<string, Follower>();

@@ -1,6 +1,6 @@
 /**
- * The reconciler of a host's images. It makes and fetches what the log asks for, reports what is on the disks, and keeps a
- * whole copy as long as its image exists. Pure and level-triggered.
+ * The reconciler of a host's images. It creates and fetches the images that the log assigns to the host, reports what
+ * is on the disks, and keeps a complete copy as long as its image exists. Pure and level-triggered.
  */
 import type { ImageCommand } from '../../machine/image/commands.ts';
 import { originOn } from '../../machine/image/from-vm.ts';
@@ -25,7 +25,7 @@ import type { ImageAction, ObservedImage } from '../../ports/images.ts';
 import type { ActionFailure } from '../attempts.ts';
 import { isLostOrUnapplied } from '../lost-future.ts';
 
-/** Attempts without progress after which a host gives a download up, or reports the problem of a fetch. */
+/** Number of attempts without progress after which a host abandons a download, or reports the problem of a fetch. */
 const ATTEMPTS = 3;
 /** The size of the largest volume. */
 const LIMIT_MIB = 64 * 1_048_576;
@@ -58,7 +58,10 @@ export interface ImageStep {
   readonly report?: ImageCommand<'imageLacking' | 'imageMade' | 'imageFailed' | 'imageHeld'> | undefined;
 }
 
-/** No volume could be made from an image that is larger than every pool, or than its project's quota. */
+/**
+ * Returns the maximum size of an image. No volume could be made from one that is larger than every pool, or than its
+ * project's quota.
+ */
 function limitMib(state: ClusterState, { name }: Image): number {
   const pools = [...state.hosts()].flatMap((host) => poolNames(host).map((pool) => poolCapacity(host, pool) ?? 0));
   const quota = findProject(state, projectOf(name))?.quotas.diskMib?.maximum ?? LIMIT_MIB;
@@ -70,8 +73,13 @@ function drop({ state, observed, running, trouble }: ImageView, id: string): Ima
   return trouble(id, 'drop')?.isDue === false ? {} : { action: { type: 'drop', id } };
 }
 
-/** The report about unfinished work, if it is news. */
-function lacking(view: ImageView, { name, id }: Image, copy: ImageCopy, failed?: ImageTrouble): ImageStep['report'] {
+/** Returns the report on an incomplete copy, unless the log already has the same progress and problem. */
+function lackingReport(
+  view: ImageView,
+  { name, id }: Image,
+  copy: ImageCopy,
+  failed?: ImageTrouble,
+): ImageStep['report'] {
   const { hostId, since } = copy;
   const progress = view.progress.get(id);
   const problem = failed && clip(failed.failure.message, IMAGE_PROBLEM_MAX);
@@ -79,6 +87,7 @@ function lacking(view: ImageView, { name, id }: Image, copy: ImageCopy, failed?:
   return { type: 'imageLacking', name, id, hostId, since, ...(progress && { progress }), ...(problem && { problem }) };
 }
 
+/** Returns the step for the host that creates an image from its source. */
 function make(view: ImageView, image: Image, copy: ImageCopy): ImageStep {
   const { name, id, format, origin = { snapshot: '', uid: '' } } = image;
   const source = image.source.type === 'vm' ? ({ type: 'snapshot', ...origin } as const) : image.source;
@@ -86,7 +95,7 @@ function make(view: ImageView, image: Image, copy: ImageCopy): ImageStep {
   const content = view.observed.get(id)?.content;
   const failed = view.trouble(id, 'make');
   if (content !== undefined) return { report: { type: 'imageMade', name, id, hostId, since, content } };
-  if (view.running.has(id)) return { report: lacking(view, image, copy) };
+  if (view.running.has(id)) return { report: lackingReport(view, image, copy) };
   const data = source.type === 'snapshot' ? originOn(view.state, source.snapshot, hostId) : 'held';
   if (data === 'pending') return {};
   if (data !== 'held') {
@@ -98,16 +107,16 @@ function make(view: ImageView, image: Image, copy: ImageCopy): ImageStep {
     const isFinal = !failed.failure.retriable;
     return { report: { type: 'imageFailed', name, id, hostId, since, failure, isFinal } };
   }
-  if (failed?.isDue === false) return { report: lacking(view, image, copy, failed) };
+  if (failed?.isDue === false) return { report: lackingReport(view, image, copy, failed) };
   return { action: { type: 'make', id, pool, source, format, limitMib: limitMib(view.state, image) } };
 }
 
-/** For an image that no host has any more. After a failure, its next backup gets its turn. */
+/** Returns the step that restores a lost image from a backup. After a failure, it tries the image's next backup. */
 function restore(view: ImageView, image: Image, copy: ImageCopy, content: ImageContent): ImageStep {
   const { id, backups = [] } = image;
   const failed = view.trouble(id, 'restore');
   const attempts = failed?.attempts ?? 0;
-  const report = lacking(view, image, copy, attempts >= ATTEMPTS ? failed : undefined);
+  const report = lackingReport(view, image, copy, attempts >= ATTEMPTS ? failed : undefined);
   const { target: name = '', id: backup = '' } = backups[attempts % backups.length] ?? {};
   const target = view.state.table('backuptarget').get(name);
   if (target === undefined || view.running.has(id) || failed?.isDue === false) return { report };
@@ -121,7 +130,7 @@ function stepFor(view: ImageView, image: Image): ImageStep {
   const found = observed.get(id);
   if (content === undefined) return copy === undefined ? drop(view, id) : make(view, image, copy);
   if (found?.content !== undefined) {
-    // Another host has taken the download over, and the server has given it another file.
+    // The local file differs: another host took the download over, and the server gave it different content.
     if (found.content.digest !== content.digest) return drop(view, id);
     if (!mayHold(state, image, hostId)) return sourcesOf(state, image).length > 0 ? drop(view, id) : {};
     return copy?.isWhole ? {} : { report: { type: 'imageHeld', name, id, hostId, pool: found.pool } };
@@ -129,9 +138,9 @@ function stepFor(view: ImageView, image: Image): ImageStep {
   if (copy === undefined || running.get(id)?.type === 'make') return drop(view, id);
   if (image.backups !== undefined && imageState(image) === 'lost') return restore(view, image, copy, content);
   const failed = view.trouble(id, 'fetch');
-  const report = lacking(view, image, copy, (failed?.attempts ?? 0) >= ATTEMPTS ? failed : undefined);
+  const report = lackingReport(view, image, copy, (failed?.attempts ?? 0) >= ATTEMPTS ? failed : undefined);
   const sources = sourcesOf(state, image).filter((one) => one !== hostId);
-  // Hosts begin with different holders. After a failure, the next holder gets its turn.
+  // Spread hosts over the sources by their id. After a failure, try the next source.
   const sourceId = sources[(hostId + (failed?.attempts ?? 0)) % sources.length];
   if (sourceId === undefined || running.has(id) || failed?.isDue === false) return { report };
   return { report, action: { type: 'fetch', id, pool: copy.pool, content, sourceId } };
@@ -149,7 +158,9 @@ export function reconcileImages(view: ImageView): ImageStep[] {
   });
 }
 
-/** The image with this id, if a host has it or must get it. Only such a host may read it from others. */
+/**
+ * Returns the image with this id if the host has it or is assigned a copy. Only such a host may read it from others.
+ */
 export function imageFor(state: ClusterState, hostId: number, id: string): Image | undefined {
   return [...state.table('image').all()].find((image) => image.id === id && copyOn(image, hostId) !== undefined);
 }

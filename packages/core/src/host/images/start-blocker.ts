@@ -13,13 +13,14 @@ import { bootOf } from '../../model/vm/vm-source.ts';
 import { DEFAULT_POOL } from '../../model/volume/volume.ts';
 import type { StartBlocker } from '../volumes/start-blocker.ts';
 
+/** Returns the image's id if this host has a complete copy and the image suits this use. */
 function idOn(image: Image | undefined, use: ImageUse, hostId: number): string | undefined {
   return image && copyOn(image, hostId)?.isWhole && mismatchOf(image, use) === undefined ? image.id : undefined;
 }
 
 /**
- * For each drive of a VM: the id of its image, null if it is empty, and undefined while the image is not on this host. A
- * rollback may name an image that was deleted since. That drive is empty.
+ * Returns one value for each CD-ROM drive of a VM: the id of its image, null if it is empty, or undefined while the
+ * image is not on this host. A drive also counts as empty if its image was deleted, which can happen after a rollback.
  */
 export function cdromsOn(state: ClusterState, vm: Vm, hostId: number): (string | null | undefined)[] {
   return (bootOf(vm.spec.source)?.cdroms ?? []).map((ref) => {
@@ -28,13 +29,16 @@ export function cdromsOn(state: ClusterState, vm: Vm, hostId: number): (string |
   });
 }
 
-/** The same for a volume that is yet to be created. Null if it begins empty. */
+/**
+ * Returns the id of the image from which a new volume is created. Null if the volume starts empty, and undefined while
+ * the image is not on this host.
+ */
 export function volumeImageOn(state: ClusterState, vm: Vm, volume: string, hostId: number): string | null | undefined {
   const use = startImages(vm).find((one) => one.volume?.name === volume);
   return use === undefined ? null : idOn(imageOf(state, vm.name, use.ref), use, hostId);
 }
 
-/** What a host does about an image. The percentage is a multiple of `steps`. */
+/** Describes the progress of a host's copy of an image. The percentage is rounded down to a multiple of `steps`. */
 export function copyText(state: ClusterState, copy: ImageCopy | undefined, steps = 1): string {
   if (copy === undefined) return 'no host with enough free space has been chosen yet';
   const { progress, problem } = copy;
@@ -81,7 +85,7 @@ function blockerOf(state: ClusterState, vm: Vm, use: ImageUse, hostId: number): 
   const obstacle = obstacleOf(state, image, hostId);
   if (obstacle !== undefined) return failed('ImageMissing', `its ${volume ? 'image' : 'CD-ROM'} ${name} ${obstacle}`);
   const copy = image.content === undefined ? image.copies[0] : copyOn(image, hostId);
-  // Each new text is an entry in the log, for every VM that waits.
+  // Report progress in steps of 10 %, because each new message is a log entry for every waiting VM.
   const detail = copy === undefined ? '' : `: ${copyText(state, copy, 10)}`;
   return { phase: 'building', reason: 'WaitingForImage', message: `waits for its image ${name}${detail}` };
 }

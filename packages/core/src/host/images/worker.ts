@@ -12,14 +12,17 @@ import { imageFor, reconcileImages } from './reconcile.ts';
 /** Shortest time in ms between two reports of progress. Each is an entry in the log. */
 const REPORT_MS = 2_000;
 
-/** One action at a time for each image, except for a drop that aborts another one. */
+/** Runs one action at a time for each image, except that a drop may abort another action. */
 export class ImageWorker extends Worker<'images', ImageAction> {
   readonly #attempts = new Attempts<{ readonly failure: ActionFailure }>();
-  /** Actions that have just succeeded. If the next look does not show their effect, they must not repeat at once. */
+  /**
+   * Actions that have just succeeded. They must not repeat at once if the next observation does not show their effect
+   * yet.
+   */
   readonly #successes = new Attempts<object>();
-  /** By id: the most bytes of the running action, and the progress that is reported. */
-  readonly #moved = new Map<string, { bytes: number; readonly reported: ImageProgress; readonly atMs: number }>();
-  /** Everything on the disks, whoever left it; null before the first look. */
+  /** By image id: the highest byte count of the running action, and the progress to report. */
+  readonly #progress = new Map<string, { bytes: number; readonly reported: ImageProgress; readonly atMs: number }>();
+  /** All images on the disks, whichever host or cluster left them; null before the first observation. */
   #found: readonly ObservedImage[] | null = null;
   protected override readonly schedule: Schedule = {
     needs: 'images',
@@ -28,28 +31,29 @@ export class ImageWorker extends Worker<'images', ImageAction> {
 
   override handle(input: DriverInput, nowMs: number): void {
     if (input.type === 'imageDone') this.#done(input.token, input.outcome, nowMs);
-    if (input.type === 'imageMoved') this.#move(input.token, input.progress, nowMs);
+    if (input.type === 'imageMoved') this.#recordProgress(input.token, input.progress, nowMs);
     if (input.type !== 'imagesObserved') return;
     this.#found = input.images;
     this.wake();
   }
 
-  #move(token: number, progress: ImageProgress, nowMs: number): void {
+  #recordProgress(token: number, progress: ImageProgress, nowMs: number): void {
     const id = this.running.get(token)?.id;
     if (id === undefined) return;
-    const before = this.#moved.get(id);
+    const before = this.#progress.get(id);
     const bytes = Math.max(before?.bytes ?? 0, progress.bytes);
     if (before?.reported.step === progress.step && nowMs - before.atMs < REPORT_MS) before.bytes = bytes;
-    else this.#moved.set(id, { bytes, reported: progress, atMs: nowMs });
+    else this.#progress.set(id, { bytes, reported: progress, atMs: nowMs });
   }
 
   #done(token: number, outcome: DriverOutcome, nowMs: number): void {
     const action = this.ended(token);
     if (action === undefined) return;
     const { id, type } = action;
-    // Only an attempt that gets further than all before it is progress. Some servers always begin at the start.
-    const copiedBytes = Math.max(this.#moved.get(id)?.bytes ?? 0, this.#attempts.of(id, type)?.copiedBytes ?? 0);
-    this.#moved.delete(id);
+    // An attempt counts as progress only if it gets further than all earlier ones, because some servers always restart
+    // a download from the beginning.
+    const copiedBytes = Math.max(this.#progress.get(id)?.bytes ?? 0, this.#attempts.of(id, type)?.copiedBytes ?? 0);
+    this.#progress.delete(id);
     if (outcome.ok) {
       this.#attempts.delete(id);
       this.#successes.record(id, type, nowMs, {});
@@ -82,7 +86,7 @@ export class ImageWorker extends Worker<'images', ImageAction> {
       hostId,
       observed,
       running: this.lanes(({ id }) => id),
-      progress: new Map([...this.#moved].map(([id, { reported }]) => [id, reported])),
+      progress: new Map([...this.#progress].map(([id, { reported }]) => [id, reported])),
       trouble: (id, action) => {
         const trouble = this.#attempts.of(id, action);
         return trouble && { ...trouble, isDue: nowMs >= trouble.notBeforeMs };

@@ -11,12 +11,16 @@ import type { MirrorStep } from './step.ts';
 
 /** The average rate of all comparisons that one host leads. */
 const MIB_PER_SECOND = 50;
-/** A part is an eighth of its volume, within these limits in MiB. A growth waits for the end of a part. */
+/**
+ * A part is an eighth of its volume, within these limits in MiB. Growing a volume waits until the current part ends.
+ */
 const PART_MIB = { minimum: 128, maximum: 1_024 } as const;
 
 type Compare = Extract<MirrorAction, { type: 'compare' }>;
 
-/** A part that DRBD was asked to compare, and the beginning of its comparison. */
+/**
+ * A range of a mirror that DRBD was asked to compare. `begunAtMs` identifies the whole comparison that it belongs to.
+ */
 export interface Part {
   readonly name: string;
   readonly begunAtMs: number | undefined;
@@ -33,7 +37,10 @@ function isNextPart({ name, comparison }: Mirror, part: Part): boolean {
   return part.name === name && part.begunAtMs === comparison?.begunAtMs && part.fromMib === comparison?.doneMib;
 }
 
-/** The step of a host for which DRBD has nothing else to do. `ended` is the last part that DRBD has finished here. */
+/**
+ * Returns the next step of a mirror's comparison, for a host where DRBD has nothing else to do. `ended` is the last
+ * part that DRBD has finished here.
+ */
 export function comparisonStep(
   known: Mirrored,
   found: ObservedMirror | undefined,
@@ -49,9 +56,9 @@ export function comparisonStep(
   const hasEnded = ended !== undefined && isNextPart(mirror, ended);
   const report = { type: 'mirrorCompared', hostId, name, revision, doneMib: hasEnded ? ended.toMib : fromMib } as const;
   const { differingKib } = drbd;
-  // The log rules the peer out before the repair begins.
+  // Repair only after the log has recorded the difference, which rules the peer out.
   if (differingKib !== undefined && mirror.difference?.isPending === true) return { work: { type: 'repair' } };
-  // A growth marks its new space in the same way.
+  // Ignore differences while the volume grows, because DRBD marks the new space as differing too.
   if (volume.growing === true && found.isOpen) return {};
   if (differingKib !== undefined) return { command: { ...report, differingKib } };
   if (link.peer?.inSync !== true || awaitsContent(volume)) return {};
@@ -62,7 +69,7 @@ export function comparisonStep(
   return { work: { type: 'compare', fromMib, ...(toMib < sizeMib && { toMib }) } };
 }
 
-/** The one part that a host compares at a time. */
+/** Tracks the single part that a host compares at a time, and limits the rate of comparisons. */
 export class ComparedPart {
   #part: Part | undefined;
   #stage: 'asked' | 'runs' | 'ended' = 'ended';
@@ -85,7 +92,10 @@ export class ComparedPart {
     this.#notBeforeMs = nowMs + ((toMib - fromMib) * 1000) / MIB_PER_SECOND;
   }
 
-  /** Call this when the action has ended. A failed one has read nothing, so another mirror may go next. */
+  /**
+   * Call this when the action that starts the comparison has ended. A failed action has read nothing, so another mirror
+   * may go next immediately.
+   */
   started(isStarted: boolean, observed: ObservedMirrors): void {
     this.#stage = isStarted ? 'runs' : 'ended';
     this.observe(observed);
@@ -99,7 +109,8 @@ export class ComparedPart {
     if (this.#stage === 'ended') return;
     const { link, ask, isComparing, hasCompared } = (this.#part && observed?.get(this.#part.name))?.drbd ?? {};
     const hasEnded = this.#stage === 'runs' && isComparing !== true;
-    // A connection may break and return between two polls. A primary has asked then, and a secondary has read too little.
+    // Discard the part if the connection broke, even briefly between two polls. A primary then has a request to
+    // continue without its peer, and a secondary has read too little.
     if (link !== 'equal' || ask !== undefined || (hasEnded && hasCompared !== true)) this.#part = undefined;
     if (hasEnded) this.#stage = 'ended';
   }

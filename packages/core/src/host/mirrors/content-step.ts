@@ -1,4 +1,7 @@
-/** The steps that give a mirror its first content, and what snapshots and restores need of an open mirror. Pure. */
+/**
+ * Plans the steps that write a mirror's initial content, and checks whether a mirror is open for snapshots and
+ * restores. Pure.
+ */
 import { inForce } from '../../machine/in-force.ts';
 import { awaitsContent, isForMirror } from '../../machine/mirror/awaited.ts';
 import { type Mirrored, mirrored } from '../../machine/mirror/mirrored.ts';
@@ -9,7 +12,7 @@ import type { ObservedMirror, OpenMirror } from '../../ports/mirrors.ts';
 import { volumeImageOn } from '../images/start-blocker.ts';
 import { assignedEpoch, isBusy, isRecorded, type MirrorStep } from './step.ts';
 
-/** The mirrors of a host, by name; undefined before the first look. */
+/** The mirrors of a host, by name; undefined before the first observation. */
 export type ObservedMirrors = ReadonlyMap<string, ObservedMirror> | undefined;
 
 function isOpenFor(known: Mirrored, found: ObservedMirror | undefined, hostId: number): found is ObservedMirror {
@@ -20,7 +23,10 @@ function report({ mirror: { name }, place: { hostId } }: Mirrored, stage: 'begun
   return { command: { type: 'mirrorContent', hostId, name, stage } };
 }
 
-/** Nothing while the source is not on this host. A job writes what comes from outside. */
+/**
+ * Returns the work that writes the initial content. There is none while the source is not on this host, or if the data
+ * comes from outside, which a backup job writes.
+ */
 function writeStep(state: ClusterState, { volume, vm, place: { hostId } }: Mirrored): MirrorStep {
   const { origin, fsType, name: label } = volume;
   const work = { type: 'format', fsType, label } as const;
@@ -45,7 +51,10 @@ function stepBeforeFormat7(state: ClusterState, known: Mirrored, found: Observed
   return { command: { type: 'volumesCreated', hostId: place.hostId, name, uid, epoch, volumes: [volume.uid] } };
 }
 
-/** The step of an engine, and then those for the first content. To the engine, a volume without it is not created. */
+/**
+ * Runs the mirror engine's step, and then the steps that write the initial content. The engine sees a volume without
+ * that content as not yet created.
+ */
 export function withContent(
   state: ClusterState,
   known: Mirrored,
@@ -55,7 +64,8 @@ export function withContent(
 ): MirrorStep {
   const { mirror, volume, place } = known;
   if (!awaitsContent(volume)) return engineStep(known);
-  // A report that the content is whole may still be on its way, so no second attempt may touch this mirror.
+  // The mirror has vanished after writing began. Report it as lost instead of retrying, because a report that its
+  // content is complete may still be in flight.
   if (found === undefined && mirror.isBegun && place.hostId === hostId) return report(known, 'lost');
   const step = engineStep({ ...known, volume: { ...volume, created: false } });
   if (isBusy(step) || !isOpenFor(known, found, hostId)) return step;
@@ -64,7 +74,7 @@ export function withContent(
   return found.isFormatted ? report(known, 'whole') : writeStep(state, known);
 }
 
-/** Whether a job may write a volume now, or need not. */
+/** Whether a backup job may write this volume now, or has no mirror to wait for. */
 export function isReadyForJob(state: ClusterState, volume: VmVolume, observed: ObservedMirrors): boolean {
   if (volume.origin === undefined || !isForMirror(state, volume)) return true;
   const known = mirrored(state, volume.mirror?.name ?? '');
@@ -72,7 +82,10 @@ export function isReadyForJob(state: ClusterState, volume: VmVolume, observed: O
   return known?.mirror.isBegun === true && isOpenFor(known, found, known.place.hostId) && !found.isFormatted;
 }
 
-/** The opening from which a snapshot may be taken. Without one: the host's problem, or undefined while it opens the mirror. */
+/**
+ * Returns the open mirror and its epoch if a snapshot may be taken from it. Otherwise returns the host's problem as a
+ * message, or undefined while the host is still opening the mirror.
+ */
 export function openingToRead(
   state: ClusterState,
   name: string,

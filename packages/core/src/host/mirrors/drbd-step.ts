@@ -1,5 +1,8 @@
 /**
- * The next step of one member of a DRBD mirror. Pure. The "owner" is the host in the volume's `place`.
+ * Decides the next step for one of the two hosts of a DRBD mirror. Pure. The "owner" is the host in the volume's
+ * `place`, and the other host is its "peer". An image's "stamp" (`found.epoch`) is the last epoch whose data it is
+ * known to hold.
+ *
  * docs/internals/decisions/mirrors.md explains why these rules lose no acknowledged write.
  */
 
@@ -14,8 +17,8 @@ import { isLostOrUnapplied } from '../lost-future.ts';
 import { refuseStream, stepOfReceiver } from './receiver.ts';
 import { assignedEpoch, isKeptOpen, isRecorded, type MirrorStep, stepWhenOpen } from './step.ts';
 
-/** Failed promotions after which the former owner has had its time to become secondary. */
-const PATIENT_OPENS = 3;
+/** After this many failed promotions, the new owner stops waiting for the former owner to become secondary. */
+const OPENS_BEFORE_DISCONNECT = 3;
 
 /** A resource that is up, and what the log says about it. */
 interface Resource extends Mirrored {
@@ -36,18 +39,21 @@ function recordedEpoch({ mirror, hostId }: Resource): number {
   return mirror.members.find((one) => one.hostId === hostId)?.epoch ?? 0;
 }
 
-/** Whether this host's image may be the only one from now on: it is whole, and not from an old disk. */
+/** Whether this host's image can serve as the only copy: it is complete, and does not come from an outdated disk. */
 function isTrusted(resource: Resource): boolean {
   const { found, drbd } = resource;
   return drbd.disk === 'good' && (found.epoch >= recordedEpoch(resource) || drbd.link === 'equal');
 }
 
-/** Whether a host's image has all data, whatever becomes of the other one. */
+/** Whether this host's image has all data, even if the peer's image is lost. */
 export function hasGoodImage(known: Mirrored, found: ObservedMirror | undefined, hostId: number): boolean {
   return found?.drbd !== undefined && isTrusted({ ...known, hostId, found, drbd: found.drbd });
 }
 
-/** The step for a request of DRBD to go on without the peer. Only the log can grant it, and only to the owner. */
+/**
+ * Answers DRBD's request (`ask`) to continue without the peer. Only the owner may continue, and only once the log has
+ * recorded that the peer is behind.
+ */
 export function answerStep(known: Mirrored, found: ObservedMirror | undefined, hostId: number): MirrorStep {
   const ask = found?.drbd?.ask;
   if (ask === undefined) return {};
@@ -75,30 +81,35 @@ function isMovingLive({ vm, link }: Resource): boolean {
   return move?.live !== undefined && move.targetId === link.peer?.hostId;
 }
 
-/** The step that leaves one primary, and lets DRBD refuse a second one again. */
-function stepToSingle(state: ClusterState, resource: Resource): MirrorStep | undefined {
+/**
+ * Returns the step that goes back to a single primary, and then forbids a second one again. Undefined if none is due.
+ */
+function stepToOnePrimary(state: ClusterState, resource: Resource): MirrorStep | undefined {
   const { link, found, drbd } = resource;
   if (drbd.allowsSecond !== true) return undefined;
   if (!found.isOpen || drbd.isPeerOpen !== true)
     return isMovingLive(resource) ? undefined : { work: { type: 'forbidSecond' } };
-  // The other primary has a paused process, and its n3xd demotes it soon. After a takeover, it may have writes on their way.
-  const isPassing = isMovingLive(resource) || state.host(link.peer?.hostId)?.reachable === true;
-  return isPassing && isRecorded(resource, found) ? undefined : { work: { type: 'disconnect' } };
+  // The other primary has a paused process, and its n3xd demotes it soon. After a takeover, it may still have writes in
+  // flight.
+  const isTemporary = isMovingLive(resource) || state.host(link.peer?.hostId)?.reachable === true;
+  return isTemporary && isRecorded(resource, found) ? undefined : { work: { type: 'disconnect' } };
 }
 
+/** Returns the step of the host that is not the owner. It opens the mirror only as the target of a live migration. */
 function stepOfPeer(state: ClusterState, resource: Resource, failures: number): MirrorStep {
   const { link, hostId, found, drbd } = resource;
   const epoch = incomingEpoch(resource, hostId);
   if (epoch !== undefined && (found.isOpen ? found.epoch === epoch : drbd.link === 'equal'))
     return stepOfReceiver(resource, found, hostId, { type: 'open', epoch, isNew: false, isSecond: true }, failures);
   if (found.isOpen) return { work: { type: 'close', isTakenOver: true } };
-  // The owner's disk has failed, or is being filled. That may last, and a drain must go on offline.
+  // The owner's disk has failed, or is being resynchronised. That can take long, so the live migration fails and a
+  // drain continues offline.
   if (epoch !== undefined && drbd.link === 'unequal' && drbd.disk === 'good') {
     const { volume, place } = resource;
     const failure = `the image of its volume ${volume.name} on ${place.host} is not up to date: migrate it offline with --cold`;
     return refuseStream(resource, hostId, epoch, failure);
   }
-  const single = stepToSingle(state, resource);
+  const single = stepToOnePrimary(state, resource);
   if (single !== undefined) return single;
   if (drbd.link !== 'alone') return {};
   // After a recovery, the log may have forgotten that this host wrote the newest data.
@@ -108,8 +119,8 @@ function stepOfPeer(state: ClusterState, resource: Resource, failures: number): 
   return { work, problem: 'it has writes that the recovered cluster does not know: choose a side with drbdadm' };
 }
 
-/** The step that records whether the peer is in sync. */
-function stepToKnown(resource: Resource, isUsed: boolean): MirrorStep | undefined {
+/** Returns the command that records in the log whether the peer is in sync. Undefined if there is nothing to record. */
+function stepToRecordSync(resource: Resource, isUsed: boolean): MirrorStep | undefined {
   const { mirror, link, hostId, drbd } = resource;
   const { name, revision } = mirror;
   const isEqual = drbd.link === 'equal';
@@ -117,19 +128,20 @@ function stepToKnown(resource: Resource, isUsed: boolean): MirrorStep | undefine
   // The difference is reported and repaired when the comparison ends, which may take hours.
   if (drbd.isComparing === true && drbd.differingKib !== undefined && link.peer?.inSync === true) return behind;
   if (isEqual === link.peer?.inSync) return undefined;
-  // A peer that is only away misses nothing of an unused mirror.
+  // A peer that is merely disconnected misses no writes while the mirror is unused.
   const isBehind = (isUsed || drbd.link === 'unequal') && isTrusted(resource);
   if (!isEqual) return isBehind ? behind : undefined;
   const hasMarks = drbd.differingKib !== undefined && drbd.setup.compares === true;
   return hasMarks ? undefined : { command: { type: 'mirrorInSync', hostId, name, revision } };
 }
 
+/** Returns the owner's next step towards opening the mirror for `epoch`, which makes this host the primary. */
 function stepToOpen(resource: Resource, epoch: number, failures: number): MirrorStep {
   const { volume, link, hostId, found, drbd } = resource;
   if (found.isOpen && found.epoch === epoch) return stepWhenOpen(resource, found, hostId);
   // Without n3xd or a quorum, the former owner stays primary. DRBD allows no second one while they are connected.
   const isBlocked = drbd.isPeerOpen === true && drbd.link === 'equal' && found.epoch === epoch;
-  if (isBlocked && failures >= PATIENT_OPENS) return { work: { type: 'disconnect' } };
+  if (isBlocked && failures >= OPENS_BEFORE_DISCONNECT) return { work: { type: 'disconnect' } };
   if (isTrusted(resource)) return { work: { type: 'open', epoch, isNew: !volume.created } };
   if (!volume.created && drbd.link === 'blank') return { work: { type: 'begin' } };
   if (!volume.created || drbd.link === 'unequal') return {};
@@ -142,21 +154,27 @@ function stepOfOwner(state: ClusterState, resource: Resource, failures: number):
   if (drbd.ask !== undefined) return {};
   const isUnused = epoch === undefined && !isKeptOpen(resource, found, hostId);
   if (found.isOpen && isUnused) return { work: { type: 'close', isTakenOver: false } };
-  const known = stepToKnown(resource, epoch !== undefined) ?? stepToSingle(state, resource);
+  const known = stepToRecordSync(resource, epoch !== undefined) ?? stepToOnePrimary(state, resource);
   if (known !== undefined) return known;
   const step = epoch === undefined ? {} : stepToOpen(resource, epoch, failures);
   if (step.work !== undefined || drbd.link !== 'alone') return step;
   return { ...step, work: { type: 'connect', discards: false } };
 }
 
-/** The guest would repeat its flush with success, and take the lost writes for stored. So its process must end first. */
+/**
+ * Closes the mirror after DRBD has lost acknowledged writes. The guest's process must end first: otherwise the guest
+ * would retry its flush, succeed, and assume that the lost writes are stored.
+ */
 function stepAfterLoss({ vm }: Mirrored): MirrorStep {
-  const wayOut = vm === undefined ? '' : `, run \`n3xctl vm stop ${vm.name} --force --wait\`, and start it again`;
-  const problem = `its only good image has failed, and has lost unsynced writes: check the disk${wayOut}`;
+  const remedy = vm === undefined ? '' : `, run \`n3xctl vm stop ${vm.name} --force --wait\`, and start it again`;
+  const problem = `its only good image has failed, and has lost unsynced writes: check the disk${remedy}`;
   return { work: { type: 'close', isTakenOver: false }, problem };
 }
 
-/** The next step, apart from {@link answerStep}. `failures` counts the attempts at the last action, if that has failed. */
+/**
+ * Returns the next step, apart from {@link answerStep}. `failures` counts how often in a row the last action has
+ * failed.
+ */
 export function drbdStep(
   state: ClusterState,
   known: Mirrored,
@@ -174,7 +192,7 @@ export function drbdStep(
   const step =
     known.place.hostId === hostId ? stepOfOwner(state, resource, failures) : stepOfPeer(state, resource, failures);
   if (step.work?.type === 'close' || drbd.ask !== undefined) return step;
-  // DRBD 8.4 waits for ever if only one end has grown its device at the connection. The next one finds both ready.
+  // DRBD 8.4 hangs if only one end has grown its device when they connect. At the next connection both ends are ready.
   if (drbd.isStuck === true) return { work: { type: 'disconnect' } };
   if (drbd.hasLostWrites === true) return stepAfterLoss(known);
   if (drbd.disk === 'failed') {
@@ -187,7 +205,8 @@ export function drbdStep(
   if (!same(drbd.setup, setup)) return { work: setUp };
   if (known.place.hostId === hostId && known.volume.created && drbd.disk !== 'good' && drbd.link === 'unequal')
     return { problem: `its image is being filled from ${known.link.peer?.host}`, ...step };
-  // With its old stamp, an image that the peer has filled could not take over from that peer.
+  // Update the stamp after a resynchronisation. With its old stamp, this image could not take over from the peer that
+  // filled it.
   const epoch = recordedEpoch(resource);
   return drbd.link === 'equal' && found.epoch < epoch ? { work: { type: 'stamp', epoch }, ...step } : step;
 }

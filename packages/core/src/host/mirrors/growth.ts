@@ -1,4 +1,7 @@
-/** The growth of a mirror. Both hosts of DRBD enlarge their images, and then the owner grows the device. Pure. */
+/**
+ * Decides the steps that grow a mirror. With DRBD, both hosts enlarge their images, and then the owner grows the
+ * device. Pure.
+ */
 import type { Mirrored } from '../../machine/mirror/mirrored.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { drbdImageMib } from '../../model/mirror/mirror.ts';
@@ -14,7 +17,10 @@ export interface Growth {
   readonly shownMib?: number;
 }
 
-/** Why the peer holds the growth up. `isCopying`: it is behind because the growth itself copies the new space. */
+/**
+ * Returns why the peer delays the growth, if it does. `isCopying` means that the peer is behind only because the new
+ * space is being copied.
+ */
 function peerProblem(
   state: ClusterState,
   { mirror, link: { peer } }: Mirrored,
@@ -28,7 +34,10 @@ function peerProblem(
     : `it waits for its peer ${peer.host}`;
 }
 
-/** The step of a host that has nothing else to do for the mirror. `failure` is why its last action failed. */
+/**
+ * Returns the next step of the growth. Call it only when the host has no other step for the mirror. `failure` is why
+ * its last action failed.
+ */
 export function growthStep(
   state: ClusterState,
   known: Mirrored,
@@ -48,7 +57,7 @@ export function growthStep(
   if ((found.sizeMib ?? 0) >= sizeMib) return enlarge ?? { work: { type: 'announce', vm: vm.name } };
   const isCopying = begunMib === sizeMib && (found.drbd?.link === 'unequal' || found.drbd?.link === 'equal');
   const problem = (failure ?? peerProblem(state, known, isCopying))?.slice(0, 256);
-  const news = problem !== undefined && problem !== volume.problem && { command: { ...report, problem } };
+  const problemReport = problem !== undefined && problem !== volume.problem && { command: { ...report, problem } };
   const mayGrow = (found.drbd?.link ?? 'equal') === 'equal' && found.drbd?.isComparing !== true;
-  return { ...news, ...(enlarge ?? (mayGrow && { work: { type: 'grow' } })) };
+  return { ...problemReport, ...(enlarge ?? (mayGrow && { work: { type: 'grow' } })) };
 }

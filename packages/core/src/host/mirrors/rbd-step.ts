@@ -1,4 +1,4 @@
-/** The next step of one host for an image in Ceph. Pure. */
+/** Decides one host's next step for a mirror that Ceph holds (an RBD image). Pure. */
 import { incomingEpoch, type Mirrored } from '../../machine/mirror/mirrored.ts';
 import type { MirrorWork, ObservedMirror } from '../../ports/mirrors.ts';
 import { stepOfReceiver } from './receiver.ts';
@@ -9,8 +9,9 @@ function open({ volume }: Mirrored, epoch: number, ...clients: readonly (string 
 }
 
 /**
- * Maps the image for the assigned epoch, and for no other. Only the clients in the log can have written, so these are
- * shut out first. The current watchers of the image play no part: they may include the new host.
+ * Maps the image for the assigned epoch, and for no other. Only the Ceph clients that the log names can have written,
+ * so they are blocklisted ("shut out") first. The image's current watchers are ignored, because they may include the
+ * new host.
  */
 export function rbdStep(
   known: Mirrored,

@@ -1,29 +1,35 @@
-/** The target of a live migration opens the VM's mirrors beside their owner. Its process writes nothing before the hand-over. */
+/**
+ * Opens a VM's mirrors on the target of a live migration, while the owner still has them open. The "receiver" is the
+ * VM's paused process on that target. It writes nothing before the hand-over.
+ */
 import { incomingEpoch, type Mirrored, mirrored } from '../../machine/mirror/mirrored.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import type { MirrorWork, ObservedMirror } from '../../ports/mirrors.ts';
 import type { MirrorStep } from './step.ts';
 
-/** Failed attempts at the opening after which the move is given up. */
+/** The migration fails after this many failed attempts to open a mirror. */
 const OPENS_MAX = 3;
 
 function isOpenFor(found: ObservedMirror | undefined, epoch: number | undefined): found is ObservedMirror {
   return found?.isOpen === true && found.epoch === epoch;
 }
 
-/** Whether the log has this very opening as the receiver's. */
+/** Whether the log records the observed opening (its epoch and Ceph client) as that of the receiver. */
 function isRecorded({ mirror: { incoming } }: Mirrored, found: ObservedMirror): boolean {
   return incoming?.epoch === found.epoch && incoming.client === found.client;
 }
 
-/** Ends the stream to this host as failed. */
+/** Returns the command that fails the live migration to this host. */
 export function refuseStream({ vm }: Mirrored, hostId: number, index: number, failure: string): MirrorStep {
   if (vm === undefined) return {};
   return { command: { type: 'vmMoveStreaming', hostId, name: vm.name, uid: vm.uid, index, failure } };
 }
 
-/** The step of the host to which the VM streams. `open` is its engine's action, which has failed `failures` times. */
+/**
+ * Returns the step of a live migration's target. `open` is the DRBD or Ceph action that opens the mirror, and has
+ * failed `failures` times.
+ */
 export function stepOfReceiver(
   known: Mirrored,
   found: ObservedMirror | undefined,

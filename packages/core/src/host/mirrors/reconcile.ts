@@ -20,8 +20,11 @@ import { type Growth, growthStep } from './growth.ts';
 import { rbdStep } from './rbd-step.ts';
 import { isBusy, type MirrorProposal, type MirrorStep } from './step.ts';
 
-/** After a live migration, the source's process keeps its device until it has ended. So many failures to close it are no problem. */
-const PATIENT_CLOSES = 6;
+/**
+ * A failed `close` is reported as a problem only after this many attempts. After a live migration, the source's process
+ * holds the device until it exits.
+ */
+const CLOSES_BEFORE_REPORT = 6;
 
 /** Input of a reconciliation. */
 export interface MirrorInput {
@@ -29,7 +32,9 @@ export interface MirrorInput {
   readonly host: Host;
   /** By name. */
   readonly observed: ReadonlyMap<string, ObservedMirror>;
-  /** See `FoundMirrors`. */
+  /**
+   * The host's address on the storage network. Undefined without such a network, null while it has no address there.
+   */
   readonly storageAddress: string | null | undefined;
   /** Whether this host has deleted its part of a mirror. */
   readonly isRemoved: (name: string) => boolean;
@@ -48,13 +53,15 @@ export interface MirrorSteps {
   readonly proposals: { readonly key: string; readonly command: MirrorProposal }[];
 }
 
-function pairingOf({ state, host }: MirrorInput, volume: VmVolume | StoredVolume, vm: Vm | undefined): MirrorStep {
+/** Returns the command that asks for a mirror, or for a new peer, if the volume needs one. */
+function pairingStep({ state, host }: MirrorInput, volume: VmVolume | StoredVolume, vm: Vm | undefined): MirrorStep {
   if (!needsPairing(state, volume, host)) return {};
   const pairing = poolEngine(host, volume.pool) === 'drbd' ? choosePairing(state, volume, vm, host) : {};
   if ('problem' in pairing) return { problem: `it has no peer: ${pairing.problem}` };
   return { command: { type: 'mirrorPair', hostId: host.id, volume: volume.uid } };
 }
 
+/** Returns the next step of a removal: close the mirror, delete this host's part, and report that. */
 function stepToRemoved({ state, host, observed, isRemoved }: MirrorInput, mirror: Mirror): MirrorStep {
   const { name } = mirror;
   const hosts = removers(state, mirror);
@@ -65,8 +72,11 @@ function stepToRemoved({ state, host, observed, isRemoved }: MirrorInput, mirror
   return hosts.length === 0 ? { command } : {};
 }
 
-/** A mirror without a volume has no owner. A promotion that still waits for its answer would hold up the removal. */
-function refusalOf(found: ObservedMirror | undefined): MirrorStep {
+/**
+ * Denies a pending DRBD request to continue without the peer. A mirror without a volume has no owner, and a promotion
+ * that still waits for its answer would block the removal.
+ */
+function denyPendingAsk(found: ObservedMirror | undefined): MirrorStep {
   const ask = found?.drbd?.ask;
   return ask === undefined ? {} : { work: { type: 'answer', ask, isGranted: false } };
 }
@@ -81,15 +91,19 @@ function closeForgotten({ state, host, observed }: MirrorInput): MirrorAction[] 
   });
 }
 
-/** A replaced peer keeps its image until the new one has all data, unless it is needed as the peer again. */
+/**
+ * Returns the steps of a host that was replaced as the peer. It keeps its image until the new peer has all data, unless
+ * it is needed as the peer again.
+ */
 function stepsOfFormerPeer(input: MirrorInput, { mirror, link: { peer } }: Mirrored): MirrorStep[] {
   const { state, host, observed } = input;
   if (mirror.formerPeers?.includes(host.id) !== true) return [];
   const found = observed.get(mirror.name);
   const isSpare = peer?.inSync === true || mirror.nextPeer === host.id || state.host(peer?.hostId) === undefined;
-  return [refusalOf(found), isSpare || found?.isOpen === true ? stepToRemoved(input, mirror) : {}];
+  return [denyPendingAsk(found), isSpare || found?.isOpen === true ? stepToRemoved(input, mirror) : {}];
 }
 
+/** Returns this host's steps for a mirror that a volume uses. */
 function stepsInUse(input: MirrorInput, known: Mirrored): MirrorStep[] {
   const { state, host, storageAddress } = input;
   const { name, engine, members } = known.mirror;
@@ -109,7 +123,7 @@ function stepsInUse(input: MirrorInput, known: Mirrored): MirrorStep[] {
   if (storageAddress === null && found?.drbd === undefined) {
     return [{ problem: 'this host has no address on its storage network' }];
   }
-  // A host listens only at an address that it has reported itself, so no data takes the wrong network.
+  // A host listens only at an address that it has reported itself, so no data is sent over the wrong network.
   const address = storageAddress === undefined ? announcedAddress(host) : (storageAddress ?? member.address);
   if (address !== undefined && address !== member.address) {
     return [answer, { command: { type: 'mirrorReport', hostId: host.id, name, address } }];
@@ -119,17 +133,21 @@ function stepsInUse(input: MirrorInput, known: Mirrored): MirrorStep[] {
     stepOf((one) => drbdStep(state, one, found, host.id, failures)),
     // The former peer deletes its image, so this host must have a good image.
     known.mirror.nextPeer === undefined || hasGoodImage(known, found, host.id)
-      ? pairingOf(input, known.volume, known.vm)
+      ? pairingStep(input, known.volume, known.vm)
       : {},
   ];
 }
 
-/** The report of a member whose problem has changed. */
-function reportOf({ host, failure }: MirrorInput, { name, members }: Mirror, steps: readonly MirrorStep[]): MirrorStep {
+/** Returns the command that reports this host's problem with the mirror, if the problem has changed. */
+function problemReportStep(
+  { host, failure }: MirrorInput,
+  { name, members }: Mirror,
+  steps: readonly MirrorStep[],
+): MirrorStep {
   const member = members.find(({ hostId }) => hostId === host.id);
   const failed = failure(name);
-  const isEnding = steps.some(({ work }) => work?.type === 'close') && (failed?.count ?? 0) < PATIENT_CLOSES;
-  const said = steps.find((step) => step.problem !== undefined)?.problem ?? (isEnding ? undefined : failed?.message);
+  const isClosing = steps.some(({ work }) => work?.type === 'close') && (failed?.count ?? 0) < CLOSES_BEFORE_REPORT;
+  const said = steps.find((step) => step.problem !== undefined)?.problem ?? (isClosing ? undefined : failed?.message);
   const problem = said?.slice(0, 256);
   if (member === undefined || problem === member.problem) return {};
   return { command: { type: 'mirrorReport', hostId: host.id, name, ...(problem === undefined ? {} : { problem }) } };
@@ -144,22 +162,22 @@ export function reconcileMirrors(input: MirrorInput): MirrorSteps {
   };
   for (const vm of state.vmsOnHost(host.id)) {
     for (const volume of vm.deleting ? [] : vmVolumes(vm)) {
-      if (volume.mirror === undefined) propose(volume.uid, pairingOf(input, volume, vm));
+      if (volume.mirror === undefined) propose(volume.uid, pairingStep(input, volume, vm));
     }
   }
   for (const uid of state.indexes.snapshots.restoringOn(host.id)) {
     const { volume, vm } = volumeOf(state, uid) ?? {};
     if (volume !== undefined && volume.mirror === undefined && !vm?.assignment)
-      propose(uid, pairingOf(input, volume, vm));
+      propose(uid, pairingStep(input, volume, vm));
   }
   for (const mirror of state.table('mirror').all()) {
     const { name, engine, pool, sizeMib } = mirror;
     const known = mirrored(state, name);
     const steps =
       known === undefined
-        ? [refusalOf(input.observed.get(name)), stepToRemoved(input, mirror)]
+        ? [denyPendingAsk(input.observed.get(name)), stepToRemoved(input, mirror)]
         : stepsInUse(input, known);
-    for (const step of [...steps, reportOf(input, mirror, steps)]) {
+    for (const step of [...steps, problemReportStep(input, mirror, steps)]) {
       propose(name, step);
       if (step.work !== undefined) result.actions.push({ ...step.work, mirror: { name, engine, pool, sizeMib } });
     }

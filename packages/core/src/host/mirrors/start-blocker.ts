@@ -13,7 +13,7 @@ import { assignedEpoch, isRecorded } from './step.ts';
 
 type Observed = ReadonlyMap<string, ObservedMirror> | undefined;
 
-function waits(message: string): StartBlocker {
+function waitingBlocker(message: string): StartBlocker {
   return { phase: 'building', reason: 'WaitsForMirror', message };
 }
 
@@ -30,7 +30,7 @@ function blockerOf(
   if (restoring?.phase === 'failed') return restoring;
   if (link === undefined) {
     const pairing = poolEngine(host, pool) === 'drbd' ? choosePairing(state, volume, vm, host) : {};
-    if (!('problem' in pairing)) return restoring ?? waits(`creates its volume ${name}`);
+    if (!('problem' in pairing)) return restoring ?? waitingBlocker(`creates its volume ${name}`);
     return {
       phase: 'failed',
       reason: 'NoMirrorPeer',
@@ -46,10 +46,10 @@ function blockerOf(
     const matters = hostId === host.id || awaitsContent(volume);
     return problem === undefined || !matters ? [] : [`on ${state.host(hostId)?.name ?? 'its peer'}: ${problem}`];
   });
-  if (problems.length > 0) return waits(`waits for its volume ${name} ${problems.join('; ')}`);
+  if (problems.length > 0) return waitingBlocker(`waits for its volume ${name} ${problems.join('; ')}`);
   if (restoring !== undefined) return restoring;
   const peer = link.peer === undefined ? '' : ` here and on ${link.peer.host}`;
-  return waits(volume.created ? `opens its volume ${name}` : `creates its volume ${name}${peer}`);
+  return waitingBlocker(volume.created ? `opens its volume ${name}` : `creates its volume ${name}${peer}`);
 }
 
 /** Why the VM must not start yet. It starts once each mirror is open for its epoch, and the log knows that. */

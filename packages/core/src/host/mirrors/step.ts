@@ -1,4 +1,4 @@
-/** The parts that the rules for DRBD and for Ceph share. */
+/** Types and helpers that the DRBD and Ceph reconciliation rules share. */
 import type { Command } from '../../machine/command.ts';
 import type { MirrorCommand } from '../../machine/mirror/commands.ts';
 import type { Mirrored } from '../../machine/mirror/mirrored.ts';
@@ -18,7 +18,7 @@ export interface MirrorStep {
   readonly problem?: string;
 }
 
-/** Whether a step does or says anything. */
+/** Whether a step has an action, a command or a problem. */
 export function isBusy({ work, command, problem }: MirrorStep): boolean {
   return (work ?? command ?? problem) !== undefined;
 }
@@ -34,17 +34,20 @@ export function assignedEpoch({ vm, volume, mirror, place, isRead }: Mirrored, h
   return isRead ? (mirror.opened?.epoch ?? 0) : undefined;
 }
 
-/** Whether the mirror stays open although its VM has no host, because the frozen guest may go on here. */
+/** Whether the mirror stays open although its VM has no host, because the frozen guest may resume here. */
 export function isKeptOpen({ vm }: Mirrored, { isOpen, epoch }: ObservedMirror, hostId: number): boolean {
   return isOpen && vm !== undefined && formerEpoch(vm, hostId) === epoch;
 }
 
-/** Whether the log knows that this very opening may write. */
+/** Whether the log records the observed opening (its epoch and Ceph client) as the one that may write. */
 export function isRecorded({ mirror: { opened } }: Mirrored, { isOpen, epoch, client }: ObservedMirror): boolean {
   return isOpen && opened?.epoch === epoch && opened.client === client;
 }
 
-/** The step for a mirror that is open for the assigned epoch: the entry in the log, once it has its content. */
+/**
+ * Returns the command that records an open mirror in the log, once the volume has its initial content. The mirror must
+ * be open for the assigned epoch.
+ */
 export function stepWhenOpen(known: Mirrored, found: ObservedMirror, hostId: number): MirrorStep {
   const { mirror, volume, vm } = known;
   const { epoch, client } = found;

@@ -1,4 +1,4 @@
-/** The worker for a host's mirrors. */
+/** The worker that runs the reconciler of a host's mirrors and starts its actions. */
 
 import type { BackoffLimits } from '../../base/backoff.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
@@ -11,36 +11,42 @@ import { ComparedPart } from './comparison.ts';
 import type { Growth } from './growth.ts';
 import { reconcileMirrors } from './reconcile.ts';
 
-/** A VM may be waiting, so the delays are short. */
-const AGAIN: BackoffLimits = [500, 8_000];
+/** The back-off in ms before an action is repeated. It is short, because a VM may be waiting. */
+const RETRY: BackoffLimits = [500, 8_000];
 
 /** Ticks between two runs on a host that leads comparisons, and has no other work. */
 const COMPARE_TICKS = 20;
 
 type MirrorTurn = Turn & Pick<WholeTurn, 'wallMs'>;
 
-/** Answers have their own lane, because another action may wait for one. A failed comparison must hold up nothing. */
+/**
+ * Returns the lane of an action. A lane runs one action at a time. Answers have their own lane, because another action
+ * may wait for one. So do comparisons, so that a failed one blocks nothing.
+ */
 function laneOf({ type, mirror }: MirrorAction): string {
   return type === 'answer' || type === 'compare' ? `${mirror.name}/${type}` : mirror.name;
 }
 
-/** The first content of a deleted volume never ends once its peer is gone: DRBD holds the writes until a `close` lets them go. */
+/**
+ * Whether an action must wait for the running action of its lane. A DRBD `close` may overtake a `format`: once the peer
+ * of a deleted volume is gone, DRBD holds the writes of the `format` until a `close` releases them.
+ */
 function mustWait(action: MirrorAction, running: MirrorAction | undefined): boolean {
-  const letsGo = action.type === 'close' && action.isTakenOver && action.mirror.engine === 'drbd';
-  return running !== undefined && !(letsGo && running.type === 'format');
+  const releasesWrites = action.type === 'close' && action.isTakenOver && action.mirror.engine === 'drbd';
+  return running !== undefined && !(releasesWrites && running.type === 'format');
 }
 
-/** One action at a time for each mirror, and one answer. The host leads one comparison at a time. */
+/** Runs one action and one answer at a time for each mirror. The host leads one comparison at a time. */
 export class MirrorWorker extends Worker<'mirrors', MirrorAction, MirrorTurn> {
   /** The last action of each lane, while the reconciler keeps asking for it. */
-  readonly #attempts = new Attempts<{ readonly failure?: string }>(AGAIN);
+  readonly #attempts = new Attempts<{ readonly failure?: string }>(RETRY);
   readonly #removed = new Set<string>();
   readonly #growths = new Map<string, Growth>();
   readonly #part = new ComparedPart();
   #hasDrbd = false;
   #observed: ReadonlyMap<string, ObservedMirror> | undefined;
   #storageAddress: FoundMirrors['storageAddress'];
-  /** Whether the last run left work that only time can bring about. */
+  /** Whether the last run left actions, proposals or back-offs pending, so that the worker must run again. */
   #isWaiting = false;
   protected override readonly schedule: Schedule = { needs: 'mirrors', pollTicks: 1, revision: (state) => state.index };
 
@@ -59,7 +65,7 @@ export class MirrorWorker extends Worker<'mirrors', MirrorAction, MirrorTurn> {
     this.wake();
   }
 
-  /** Even a successful action is not repeated immediately: it may not have helped. */
+  /** Records the outcome of an action. Even a successful action gets a back-off, because it may not have helped. */
   #done(token: number, outcome: DriverOutcome, nowMs: number): void {
     const action = this.ended(token);
     if (action === undefined) return;

@@ -1,4 +1,4 @@
-/** What a boot server sends to a machine. A MAC proves nothing, so every answer is public. */
+/** Chooses what a boot server sends to a machine. A MAC proves nothing, so every answer must be safe to disclose. */
 
 import type { NetbootCommand } from '../../machine/netboot/commands.ts';
 import { installersOf, isDiscovering, type Serving, servingOf } from '../../machine/netboot/images.ts';
@@ -8,7 +8,7 @@ import type { Host } from '../../model/host/host.ts';
 import type { NixSystem } from '../../model/names.ts';
 import { bootImageName } from '../../model/netboot/boot-image.ts';
 
-/** The answer by one server's own state, which needs no quorum. */
+/** What the machine boots. A server chooses from its local state, so it needs no quorum. */
 export type BootChoice =
   /** The firmware goes on to its next boot device. */
   | { readonly type: 'disk' }
@@ -16,7 +16,7 @@ export type BootChoice =
   | {
       readonly type: 'host';
       readonly from: readonly Serving[];
-      /** Replaces the default if its command succeeds. */
+      /** A system to boot once, in place of the default. It is sent only if `command` succeeds. */
       readonly trial?:
         | { readonly from: readonly Serving[]; readonly command: NetbootCommand<'bootTrialUse'> }
         | undefined;
@@ -26,11 +26,11 @@ function hasMac({ facts, netboot }: Host, mac: string): boolean {
   return [netboot?.macs, facts?.hardware?.macs].some((macs) => macs?.includes(mac));
 }
 
-/** Chooses for the machine with this MAC. */
+/** Chooses what the machine with this MAC boots. */
 export function chooseBoot(state: ClusterState, mac: string, system: NixSystem, wallMs: number): BootChoice {
   const from = (toplevel: string) => servingOf(state, state.table('bootimage').get(bootImageName(toplevel)));
   const hosts = [...state.hosts()].filter((one) => hasMac(one, mac));
-  // An admin has accepted the MACs of an install. Any agent can put MACs into its facts.
+  // Prefer a netboot host's MACs, which an admin accepted at its install. Any agent can put MACs into its facts.
   const host =
     hosts.find(({ netboot }) => netboot?.macs.includes(mac)) ?? hosts.find(({ netboot }) => !netboot) ?? hosts[0];
   if (host?.netboot !== undefined) {

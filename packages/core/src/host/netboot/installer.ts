@@ -1,6 +1,9 @@
 /**
- * The decisions of an installer. It keeps nothing on a disk, and each start has a new key. So no reboot can go on with an
- * install, or wipe again. It takes each order once.
+ * The state machine of the installer, which runs on a bare machine. It executes each order (an install that a boot
+ * server assigns to it) once.
+ *
+ * It stores nothing on disk, and has a new key at each start. So a reboot can neither resume an install nor wipe the
+ * disks again.
  */
 
 import { chooseDisks, wipes } from '../../machine/netboot/disks.ts';
@@ -26,19 +29,19 @@ function scriptOf(order: InstallOrder): string {
   return wipes(order) ? order.built.wipe : order.built.mount;
 }
 
-/** Its methods return the action to begin. There is one at a time. */
+/** Runs one action at a time. `heard` and `done` return the next action to start, if there is one. */
 export class Installer {
   #job: { readonly order: InstallOrder; readonly server: string } | undefined;
   #wants: InstallerReport['wants'];
   #grant: Grant | undefined;
   #isBusy = false;
 
-  /** What the next report to a server asks for. */
+  /** Returns the install step that the next report asks this server to record. */
   wantsOf(server: string): InstallerReport['wants'] {
     return server === this.#job?.server ? this.#wants : undefined;
   }
 
-  /** A server has answered. */
+  /** Handles a server's answer to a report. */
   heard(server: string, { order, grant }: InstallerAnswer): InstallerAction | undefined {
     if (this.#isBusy || order === undefined) return undefined;
     if (order.createdIndex > (this.#job?.order.createdIndex ?? 0) && order.step === 'ready') {
@@ -53,7 +56,7 @@ export class Installer {
     return this.#begin({ type: 'look', order, server });
   }
 
-  /** An action has succeeded. After `look`, `machine` must be what that has found. */
+  /** Handles an action that has succeeded. After `look`, `machine` must be the hardware that it found. */
   done({ type, order, server }: InstallerAction, machine: BareMachine): InstallerAction | undefined {
     if (type === 'write') return this.#want(order, 'installed');
     if (type === 'layOut') return this.#grant && { type: 'write', order, server, grant: this.#grant };
@@ -65,7 +68,7 @@ export class Installer {
     return { type: 'layOut', order, server, script: scriptOf(order), devices };
   }
 
-  /** An action has failed. Only a new `accept` brings another attempt. */
+  /** Handles an action that has failed. There is no retry until an admin accepts the machine again. */
   failed({ order }: InstallerAction, message: string): undefined {
     return this.#want(order, 'failed', message);
   }
@@ -76,6 +79,7 @@ export class Installer {
     return action;
   }
 
+  /** Ends the current work, and sets the step that the next reports ask the server to record. */
   #want({ createdIndex }: InstallOrder, step: 'writing' | 'installed' | 'failed', message = ''): undefined {
     this.#isBusy = false;
     this.#grant = undefined;

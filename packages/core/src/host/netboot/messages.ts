@@ -1,4 +1,6 @@
-/** The words between an installer and a boot server. The installer reports every few seconds, and the server answers. */
+/**
+ * The messages between an installer and a boot server. The installer reports every few seconds, and the server answers.
+ */
 
 import { z } from 'zod';
 import type { NetbootCommand } from '../../machine/netboot/commands.ts';
@@ -11,7 +13,7 @@ import { builtInstallSchema, installSchema, isInstalling } from '../../model/net
 /** The report of an installer. Its connection proves its key. */
 export const installerReportSchema = z.object({
   machine: bareMachineSchema,
-  /** The step that it wants the log to have, for the order with this index. */
+  /** The step that the installer asks the server to record in the log, for the order with this `createdIndex`. */
   wants: z
     .object({ createdIndex: z.int(), step: z.enum(['writing', 'installed', 'failed']), message: z.string().max(1024) })
     .optional(),
@@ -23,7 +25,10 @@ const { name, createdIndex, layout, wipe, step } = installSchema.shape;
 /** The answer. It is empty for a key that nobody has accepted. */
 export const installerAnswerSchema = z.object({
   order: z.object({ name, createdIndex, layout, wipe, step, built: builtInstallSchema }).optional(),
-  /** The permission to write, with the join token and the files in base64. It comes only after the log has it. */
+  /**
+   * The permission to write, with the join token and the files in base64. It is sent only after the log has recorded
+   * it.
+   */
   grant: z.object({ token: z.string(), files: z.record(z.string(), z.string()) }).optional(),
 });
 /** The answer of a boot server. */
@@ -31,7 +36,10 @@ export type InstallerAnswer = z.infer<typeof installerAnswerSchema>;
 /** What an installer must do. */
 export type InstallOrder = NonNullable<InstallerAnswer['order']>;
 
-/** The order of this boot server for a key. An order alone allows no write, so any state will do. */
+/**
+ * Returns this boot server's order for the installer with the key `peerId`. An order alone allows no write, so the
+ * state may be stale.
+ */
 export function orderFor(state: ClusterState, hostId: number, peerId: string): InstallOrder | undefined {
   const install = installOfPeer(state, peerId);
   if (install?.hostId !== hostId || install.built === undefined || installBlocker(state, install)) return undefined;
@@ -39,7 +47,10 @@ export function orderFor(state: ClusterState, hostId: number, peerId: string): I
   return { name, createdIndex, layout, wipe, step, built };
 }
 
-/** The command for a report; undefined if it has no news. A non-member never causes one. */
+/**
+ * Returns the command that records an installer's report. Undefined if the report has no news, or its key belongs to no
+ * accepted install.
+ */
 export function commandForInstaller(
   state: ClusterState,
   peerId: string,

@@ -1,4 +1,7 @@
-/** The worker of a boot server: it builds images and systems, serves while a machine may ask, and misses silent installers. */
+/**
+ * The worker of a boot server. It builds boot images and the systems to install, serves them while a machine may ask
+ * for one, and fails an install whose installer stops reporting.
+ */
 
 import type { BackoffLimits } from '../../base/backoff.ts';
 import type { InstallReport } from '../../machine/netboot/commands.ts';
@@ -15,7 +18,7 @@ import { type Schedule, type WholeTurn, Worker } from '../worker.ts';
 const RETRY: BackoffLimits = [5_000, 600_000];
 /** Attempts to fetch what an install needs, before it fails. */
 const INSTALL_ATTEMPTS = 3;
-/** Time in ms between two checks that it still serves, and at which address. */
+/** Time in ms between two checks that the host still serves, and at which address. */
 const SERVE_MS = 10_000;
 
 function buildOf(one: BootImage | Install): NetbootBuild {
@@ -25,11 +28,12 @@ function buildOf(one: BootImage | Install): NetbootBuild {
   return { type: 'install', root: `install.${name}`, flake, configurations: configurationsOf(name, one.class) };
 }
 
+/** Identifies the request that a build is for, so that a new request does not reuse an earlier outcome. */
 function purposeOf(one: BootImage | Install): string {
   return String(one.kind === 'bootimage' ? one.askedIndex : one.createdIndex);
 }
 
-/** It serves on any state, because netboot hosts may be the missing part of a quorum. */
+/** Serves even from a stale state, because netboot hosts may be the missing part of a quorum. */
 export class NetbootWorker extends Worker<'netboot', NetbootAction, WholeTurn> {
   protected override readonly schedule: Schedule = {
     needs: 'netboot',
@@ -101,6 +105,7 @@ export class NetbootWorker extends Worker<'netboot', NetbootAction, WholeTurn> {
     this.#building = next && { ...next, token: this.begin(netboot, next) };
   }
 
+  /** Returns the report that is due for an install: `ready` once it is built, or `failed`. */
   #installReport(install: Install, nowMs: number): InstallReport | undefined {
     const failed = (message: string): InstallReport => ({ step: 'failed', message: clip(message, 1024) });
     if (nowMs - (this.#heard.get(install.peerId) ?? nowMs) > INSTALLER_SILENCE_MS)
@@ -116,11 +121,15 @@ export class NetbootWorker extends Worker<'netboot', NetbootAction, WholeTurn> {
     return { step: 'ready', built: outcome.built };
   }
 
+  /** Returns this host's entry among the image's holders in the state. */
   #reported({ holders }: BootImage): ImageHolder | undefined {
     return holders.find(({ hostId }) => hostId === this.host.id);
   }
 
-  /** After a restore on a new disk, the log names builds that this host lacks. */
+  /**
+   * Returns this host's build of the image. A build that the log names is ignored if it is missing, as after a restore
+   * on a new disk.
+   */
   #built(image: BootImage): BuiltImage | undefined {
     const { root } = buildOf(image);
     const served = this.#served?.outcome;
@@ -129,7 +138,9 @@ export class NetbootWorker extends Worker<'netboot', NetbootAction, WholeTurn> {
     return served?.type === 'serve' && served.missing?.includes(root) ? undefined : this.#reported(image)?.built;
   }
 
-  /** Undefined while there is nothing to say. */
+  /**
+   * Returns the entry that this host should have among the image's holders. Undefined while there is nothing to report.
+   */
   #holder(image: BootImage): ImageHolder | undefined {
     const { id: hostId } = this.host;
     const outcome = this.#builds.of(buildOf(image).root, purposeOf(image))?.outcome;

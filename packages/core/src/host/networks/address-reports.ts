@@ -1,4 +1,7 @@
-/** Reports the addresses of guests on bridges. A guest can change its own at will, so its reports get rarer. */
+/**
+ * Reports the IP addresses that guests use on bridges. A guest can change its address at will, so the reports about
+ * each VM back off.
+ */
 import { type BackoffLimits, backoffDelay } from '../../base/backoff.ts';
 import { mayBeGuest } from '../../machine/network/bridged.ts';
 import type { NetworkCommand } from '../../machine/network/commands.ts';
@@ -9,13 +12,18 @@ import type { Vm } from '../../model/vm/vm.ts';
 import type { ObservedNetwork } from '../../ports/networks.ts';
 import { connected } from './connected.ts';
 
-/** Time between two reports about one VM. It is short again after the longest has passed unused. */
+/**
+ * The back-off in ms between two reports about one VM. It is reset once no report has followed for the maximum pause.
+ */
 const PAUSE: BackoffLimits = [5_000, 900_000];
 
 type Observed = ReadonlyMap<string, ObservedNetwork>;
 
-/** What is known stays until packets say otherwise: a guest may be silent for days. */
-function seenOf(state: ClusterState, vm: Vm, observed: Observed): SeenAddress[] {
+/**
+ * Returns the addresses to record for a VM: `leased` comes from DHCP answers, `claimed` from the guest's ARP packets. A
+ * known address stays until packets contradict it, because a guest may be silent for days.
+ */
+function seenAddressesOf(state: ClusterState, vm: Vm, observed: Observed): SeenAddress[] {
   const isPossible = (address: string | undefined) => address !== undefined && mayBeGuest(state, address);
   return connected(state, vm).flatMap(({ given: { position, network }, tap }) => {
     const known = vm.seenAddresses?.find((one) => one.position === position);
@@ -34,7 +42,7 @@ function seenOf(state: ClusterState, vm: Vm, observed: Observed): SeenAddress[] 
 export class AddressReports {
   /** By uid of the VM. */
   readonly #sent = new Map<string, { readonly count: number; readonly nextMs: number }>();
-  /** Whether the state had everything at the last call. */
+  /** Whether the state already had all observed addresses at the last call of `due`. */
   isSettled = true;
 
   /** The reports to propose now. */
@@ -45,7 +53,7 @@ export class AddressReports {
     return [...state.vmsOnHost(hostId)].flatMap((vm) => {
       const { name, uid, assignment, status, seenAddresses = [] } = vm;
       if (assignment === null || status.pid === undefined) return [];
-      const seen = seenOf(state, vm, observed);
+      const seen = seenAddressesOf(state, vm, observed);
       if (same(seen, seenAddresses)) return [];
       this.isSettled = false;
       const { count = 0, nextMs = nowMs } = this.#sent.get(uid) ?? {};

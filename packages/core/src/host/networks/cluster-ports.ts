@@ -1,4 +1,4 @@
-/** Where the ports of the cluster's address lead. */
+/** Computes the targets to which a host forwards the ports of the cluster's virtual IP. */
 import { claimText, isOwnPort, type PortClaim, portClaims, setClaims } from '../../machine/network/cluster-ports.ts';
 import { backends } from '../../machine/set/backends.ts';
 import { membersOf } from '../../machine/set/set.ts';
@@ -8,17 +8,21 @@ import { forwardsItself, type Vm } from '../../model/vm/vm.ts';
 import type { ClusterPort } from '../../ports/networks.ts';
 import { addressOf, publishedAddress } from './connected.ts';
 
-/** The index of a VM's forward for a port. During an update, the members of a set differ in that. */
-function forwardOf({ spec }: Vm, claim: PortClaim): number | undefined {
+/**
+ * Returns the index of the VM's forward that claims this port. It can differ between the members of a set during an
+ * update.
+ */
+function forwardIndexOf({ spec }: Vm, claim: PortClaim): number | undefined {
   return portClaims(spec).find((own) => claimText(own) === claimText(claim))?.at;
 }
 
+/** Returns the address and port at which this host reaches the VM for a claimed port. Empty if it cannot be reached. */
 function targetsOf(state: ClusterState, hostId: number, vm: Vm, claim: PortClaim): ClusterPort['targets'] {
   const { source } = vm.spec;
-  const at = forwardOf(vm, claim);
+  const at = forwardIndexOf(vm, claim);
   const host = state.host(vm.assignment?.hostId);
   if (at === undefined || host === undefined || source.kind !== 'inline' || vm.status.pid === undefined) return [];
-  // A firewall translates a packet only once, so it cannot take the way through its own forward.
+  // A firewall translates a packet only once, so a local guest is addressed directly and not through its host port.
   const [address, port] =
     host.id === hostId && !forwardsItself(source)
       ? [publishedAddress(state, vm), source.forwards[at]?.guestPort]
@@ -26,7 +30,10 @@ function targetsOf(state: ClusterState, hostId: number, vm: Vm, claim: PortClaim
   return address === undefined || port === undefined ? [] : [{ address, port }];
 }
 
-/** The ports as this host forwards them. If n3x has moved to one since it was claimed, n3x comes first. */
+/**
+ * Returns the ports as this host forwards them. A port is left out if n3x itself has begun to use it since it was
+ * claimed.
+ */
 export function clusterPortsOf(state: ClusterState, hostId: number): ClusterPort[] {
   const address = state.cluster?.settings.address;
   if (!address || parseAddress(address)?.family !== 'ipv4') return [];
@@ -42,7 +49,7 @@ export function clusterPortsOf(state: ClusterState, hostId: number): ClusterPort
   const single = [...state.vms()].filter(({ memberOf }) => memberOf === undefined);
   const ofSets = [...state.table('vmset').all()].flatMap((set) => {
     const members = membersOf(state, set);
-    const having = (claim: PortClaim) => members.filter((vm) => forwardOf(vm, claim) !== undefined);
+    const having = (claim: PortClaim) => members.filter((vm) => forwardIndexOf(vm, claim) !== undefined);
     const claims = [...setClaims(set), ...members.flatMap(({ spec }) => portClaims(spec))];
     return portsOf(claims, (claim) => backends(state, having(claim)));
   });

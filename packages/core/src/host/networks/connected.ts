@@ -1,4 +1,4 @@
-/** Where hosts and the interfaces of VMs can be reached. */
+/** Looks up the addresses of hosts, and the network interfaces of VMs. */
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { Host } from '../../model/host/host.ts';
 import { findProfile, type OwnProfile, type Shape } from '../../model/host/link-profile.ts';
@@ -12,8 +12,8 @@ export function addressOf({ addresses }: Host, family: Family): string | undefin
   const protocol = family === 'ipv4' ? 'ip4' : 'ip6';
   for (const text of addresses) {
     const [, kind, address = ''] = text.split('/');
-    const isOwn = address.startsWith('127.') || address === '::1' || address.startsWith('fe80:');
-    if (kind === protocol && !isOwn && parseAddress(address)?.family === family) return address;
+    const isLocalOnly = address.startsWith('127.') || address === '::1' || address.startsWith('fe80:');
+    if (kind === protocol && !isLocalOnly && parseAddress(address)?.family === family) return address;
   }
   return undefined;
 }
@@ -27,8 +27,8 @@ interface Connected {
 }
 
 /**
- * The interfaces of a VM on networks that n3x connects. A flake of the user's chooses its taps itself: the first is on the
- * first of the VM's networks, and so on.
+ * Returns the interfaces of a VM on networks that n3x connects. A user's flake chooses its own taps: the first tap is
+ * on the VM's first network, and so on.
  */
 export function connected(state: ClusterState, { spec, allocation, status }: Vm): readonly Connected[] {
   const { source } = spec;
@@ -57,7 +57,10 @@ export function publishedAddress(state: ClusterState, vm: Vm): string | undefine
   return given && (given.ipv4?.address ?? leaseOf(vm, given));
 }
 
-/** The profile of this name, as the field that the port takes. */
+/**
+ * Looks up a traffic shaping profile by name, and returns it as the optional `shape` field that the networks port
+ * expects.
+ */
 export function shapeField(state: ClusterState, name: string | undefined): { shape?: Shape | OwnProfile } {
   const shape = findProfile(state.cluster, name);
   return shape === undefined ? {} : { shape };

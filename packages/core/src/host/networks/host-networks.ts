@@ -21,18 +21,21 @@ import { addressOf, connected, leaseOf, publishedAddress, shapeField } from './c
 import { lansOf } from './lans.ts';
 import { namesOf } from './names.ts';
 
-/** The limit for what a VM reaches outside a network, if a rule sets one. */
-function outsideOf(vm: Vm, on: Network): Pick<GuestLink, 'outside'> {
+/** Returns the destinations outside the network that the VM may reach, if a rule limits them. */
+function outsideLimitOf(vm: Vm, on: Network): Pick<GuestLink, 'outside'> {
   const own = enforcedRules(on.spec)?.filter(({ from, outside }) => outside !== undefined && fits(vm, from)) ?? [];
   if (own.length === 0) return {};
   return { outside: own.flatMap(({ outside: to = 'none', ports }) => (to === 'none' ? [] : { to, ports })) };
 }
 
-/** The guests of a host on each network, and the gateways that they know. A network's gateway may have changed since. */
+/**
+ * Returns this host's guests and the gateways that they were given, both by network. A network's gateway may have
+ * changed since.
+ */
 function guestsOf(state: ClusterState, hostId: number) {
   const guests = new Map<string, GuestLink[]>();
   const gateways = new Map<string, Set<string>>();
-  // Flakes may choose the same name. The tap belongs to the VM that runs.
+  // Two flakes may choose the same tap name. The running VM then gets the tap.
   const taps = new Set<string>();
   const running = ({ status }: Vm) => (status.pid === undefined ? 1 : 0);
   const incoming = [...state.vmsMovingTo(hostId)].filter((vm) => moveOf(vm)?.live !== undefined);
@@ -48,7 +51,7 @@ function guestsOf(state: ClusterState, hostId: number) {
         tap,
         mac,
         addresses: [ips.map(({ address }) => address), leaseOf(vm, given) ?? []].flat(),
-        ...outsideOf(vm, on),
+        ...outsideLimitOf(vm, on),
         ...(incoming.includes(vm) && { isIncoming: true }),
         ...shapeField(state, vm.shape),
       });
@@ -61,8 +64,8 @@ function guestsOf(state: ClusterState, hostId: number) {
 }
 
 /**
- * Ports of this host that lead to its guests. Only while the guest runs: before its start, n3xd looks whether a program of
- * the host has the port, such as its ssh server.
+ * Returns the host ports that the firewall forwards to guests. A port is forwarded only while its guest runs: before
+ * the start, n3xd checks whether a program of the host uses it, such as the ssh server.
  */
 function portsOf(state: ClusterState, hostId: number): PublishedPort[] {
   return [...state.vmsOnHost(hostId)].flatMap((vm) => {
@@ -98,7 +101,10 @@ function membersOf(state: ClusterState): Map<string, Member[]> {
   return members;
 }
 
-/** The rules of a network with addresses. Every host has the rules for all guests, since both ends judge a packet. */
+/**
+ * Resolves the rules of a network to IP addresses. Every host has the rules for all guests, since both ends filter a
+ * packet.
+ */
 function allowedBy(
   { hosts = [] }: Network,
   guests: readonly Member[],
@@ -119,12 +125,12 @@ function allowedBy(
   ];
 }
 
-/** The address of a host between hosts. Undefined when it has none that the others can reach. */
+/** The address that a host uses for traffic between hosts. Undefined when it has none that the others can reach. */
 export function underlayOf(host: Host): string | undefined {
   return addressOf(host, 'ipv4') ?? addressOf(host, 'ipv6');
 }
 
-/** What this host must have. */
+/** Returns the complete network configuration that this host must have. */
 export function hostNetworks(state: ClusterState, hostId: number | undefined): HostNetworks {
   if (hostId === undefined) return NO_NETWORKS;
   const linked = [...state.table('network').all()].filter(({ spec }) => spec.link !== undefined);
@@ -185,8 +191,10 @@ export function hostNetworks(state: ClusterState, hostId: number | undefined): H
   };
 }
 
-/** Another VM that has the MAC of a user's flake on the same network. All other MACs are unique. */
-function sameMac(state: ClusterState, vm: Vm, network: string, mac: string): string | undefined {
+/**
+ * Returns the name of another VM with the same MAC on the same network. Only the MACs of a user's flake can collide.
+ */
+function vmWithSameMac(state: ClusterState, vm: Vm, network: string, mac: string): string | undefined {
   if (vm.spec.source.kind !== 'flake') return undefined;
   for (const other of state.vms()) {
     const hasIt = other.allocation.macs.includes(mac) || other.status.evaluated?.taps?.some((tap) => tap.mac === mac);
@@ -203,7 +211,7 @@ export function networkBlocker(
   observed: ReadonlyMap<string, ObservedNetwork>,
 ): StartBlocker | undefined {
   for (const { on, mac } of connected(state, vm)) {
-    const twin = sameMac(state, vm, on.name, mac);
+    const twin = vmWithSameMac(state, vm, on.name, mac);
     if (twin !== undefined) {
       const message = `VM ${twin} on its network ${on.name} has the same MAC ${mac}: give one of them another`;
       return { phase: 'failed', reason: 'SameMac', message };

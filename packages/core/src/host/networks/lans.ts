@@ -1,4 +1,4 @@
-/** The networks on a host's own bridges. */
+/** Computes a host's LANs: the networks that use one of the host's own bridges. */
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { Host } from '../../model/host/host.ts';
 import { bridgeProblem } from '../../model/network/bridge.ts';
@@ -8,7 +8,7 @@ import { fits, type GuestSelector, isEverybody } from '../../model/network/netwo
 import type { GuestLink, HostLan } from '../../ports/networks.ts';
 import { addressOf, connected, shapeField } from './connected.ts';
 
-/** A guest can choose its address here, but not its MAC. So rules go by MACs. */
+/** Resolves the rules of a LAN to MACs, because a guest there can choose its IP address but not its MAC. */
 function rulesOf(state: ClusterState, { name, spec }: Network): Pick<HostLan, 'allowed' | 'members'> {
   const rules = enforcedRules(spec)?.filter(({ outside }) => outside === undefined);
   if (rules === undefined) return {};
@@ -23,7 +23,7 @@ function rulesOf(state: ClusterState, { name, spec }: Network): Pick<HostLan, 'a
   };
 }
 
-/** Those whose bridge the host has, or on which it has guests. `byNetwork` has its guests. */
+/** Returns the LANs whose bridge this host has, or on which it has guests. `byNetwork` holds the host's guests. */
 export function lansOf(
   state: ClusterState,
   self: Host,

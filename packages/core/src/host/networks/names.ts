@@ -1,4 +1,4 @@
-/** The names that guests and hosts can look up. */
+/** Computes the DNS names that guests and hosts can look up. */
 
 import { backends } from '../../machine/set/backends.ts';
 import { membersOf } from '../../machine/set/set.ts';
@@ -8,21 +8,22 @@ import type { Network } from '../../model/network/network.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import type { NetworkName } from '../../ports/networks.ts';
 
-function ownNames(name: string, { allocation }: Vm): NetworkName[] {
+/** Returns `<name>.<network>` with the VM's addresses, for each of its networks. */
+function vmNames(name: string, { allocation }: Vm): NetworkName[] {
   return (allocation.addresses ?? []).map((given) => ({
     name: `${name}.${given.network}`,
     addresses: FAMILIES.flatMap((family) => given[family]?.address ?? []),
   }));
 }
 
-function without(taken: readonly NetworkName[], names: readonly NetworkName[]): NetworkName[] {
+function withoutTaken(taken: readonly NetworkName[], names: readonly NetworkName[]): NetworkName[] {
   const known = new Set(taken.map(({ name }) => name));
   return names.filter(({ name }) => !known.has(name));
 }
 
 /**
- * All names, for every host: a server that knows only its own guests could not name other guests. If names are equal, a
- * VM comes before a host, and a host before a set.
+ * Returns all names of the cluster, because each host's name server must also resolve the guests of other hosts. If
+ * names collide, a VM wins over a host, and a host over a set.
  */
 export function namesOf(state: ClusterState, linked: readonly Network[]): NetworkName[] {
   const ofHosts = linked.flatMap(({ name, hosts = [] }) =>
@@ -31,11 +32,11 @@ export function namesOf(state: ClusterState, linked: readonly Network[]): Networ
       addresses: FAMILIES.flatMap((family) => one[family] ?? []),
     })),
   );
-  const ofVms = [...state.vms()].flatMap((vm) => ownNames(vm.name, vm));
+  const ofVms = [...state.vms()].flatMap((vm) => vmNames(vm.name, vm));
   const ofSets = [...state.table('vmset').all()].flatMap((set) =>
-    backends(state, membersOf(state, set)).flatMap((vm) => ownNames(set.name, vm)),
+    backends(state, membersOf(state, set)).flatMap((vm) => vmNames(set.name, vm)),
   );
   // Sets come last, because dnsmasq answers a reverse lookup with the first name of an address.
-  const all = [...without(ofVms, ofHosts), ...ofVms, ...without(ofHosts, ofSets)];
+  const all = [...withoutTaken(ofVms, ofHosts), ...ofVms, ...withoutTaken(ofHosts, ofSets)];
   return all.filter(({ addresses }) => addresses.length > 0);
 }

@@ -1,3 +1,6 @@
+/**
+ * The worker that sends a host's network configuration to the networks port, and reports the addresses of its guests.
+ */
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
 import { allNetworks, type NetworkFacts, NO_NETWORKS, type ObservedNetwork } from '../../ports/networks.ts';
@@ -5,7 +8,10 @@ import { type Turn, Worker } from '../worker.ts';
 import { AddressReports } from './address-reports.ts';
 import { hostNetworks } from './host-networks.ts';
 
-/** Each run goes through the names of all VMs. So it rests for a tick per so many, unless one of its guests starts or moves. */
+/**
+ * The pause between two runs. Each run iterates over the names of all VMs, so the pause grows by one tick per
+ * `vmsPerTick` VMs, unless a guest of this host starts or moves.
+ */
 const REST = { vmsPerTick: 500, ticksMin: 2, ticksMax: 20 };
 
 function restTicks(state: ClusterState, hostId: number): number {
@@ -20,7 +26,7 @@ export class NetworkWorker extends Worker<'networks'> {
   #observed: ReadonlyMap<string, ObservedNetwork> = new Map();
   readonly #reports = new AddressReports();
   #facts: NetworkFacts | undefined;
-  /** What the port was told last, as text. */
+  /** The configuration that was last sent to the port, as JSON. */
   #lastSent: string | undefined;
   #sentIndex = 0;
   /** Whether the host was told to have any network. */
@@ -38,7 +44,7 @@ export class NetworkWorker extends Worker<'networks'> {
     return this.#observed;
   }
 
-  /** Index of the last entry whose networks the port has. */
+  /** The log index up to which the port has received the network configuration. */
   get sentIndex(): number {
     return this.#sentIndex;
   }

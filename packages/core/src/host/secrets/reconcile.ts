@@ -1,4 +1,7 @@
-/** Compares a host's keys, wraps and plain values with the state. */
+/**
+ * Compares a host's seal keys, wraps and decrypted files with the state, and plans the changes. A "wrap" is a secret's
+ * data key, encrypted for one reader. A "recipient" is the public key that it is encrypted to.
+ */
 
 import { WRAPS_PER_COMMAND } from '../../machine/secret/commands.ts';
 import { canOpen, neededKeys, type Reader, wrapWork } from '../../machine/secret/readers.ts';
@@ -19,7 +22,7 @@ export interface SecretsView {
   readonly found: FoundSecrets;
   /** Set once a request has asked for a key. */
   readonly keyRequest: { readonly replaces: string | undefined } | undefined;
-  /** The last recipient of each reader for which no wrap could be made. */
+  /** By host id: the last recipient for which no wrap could be made. */
   readonly invalid: ReadonlyMap<number, string>;
 }
 
@@ -28,7 +31,7 @@ export interface SecretsPlan {
   readonly actions: readonly SecretAction[];
   readonly writes: readonly Secret[];
   readonly orders: readonly WrapOrder[];
-  /** The keys that the cluster must hear of. */
+  /** The seal keys to report to the cluster. */
   readonly announce?: readonly string[];
 }
 
@@ -37,13 +40,16 @@ export function isAnnounced(host: Host | undefined, keys: readonly string[]): bo
   return host?.sealKeys?.join() === keys.join();
 }
 
-/** As many readers as fit into a command, this host first. */
+/** Returns as many readers as fit into one command, this host first. */
 export function firstReaders(hostId: number, readers: readonly Reader[]): Reader[] {
   const own = (reader: Reader): number => Number(reader.hostId === hostId);
   return readers.toSorted((a, b) => own(b) - own(a)).slice(0, WRAPS_PER_COMMAND);
 }
 
-/** The wraps that are still wanted. Every member reads the log, so a wrap that `apply` refuses is given away too. */
+/**
+ * Drops the new wraps that are no longer wanted. Every member reads the log, so even a wrap that `apply` refuses would
+ * be disclosed.
+ */
 export function stillWanted(made: readonly Wrapped[], orders: readonly WrapOrder[]): Wrapped[] {
   return made.flatMap((one) => {
     const order = orders.find(({ secret }) => secret.name === one.name && secret.valueIndex === one.valueIndex);
@@ -54,6 +60,10 @@ export function stillWanted(made: readonly Wrapped[], orders: readonly WrapOrder
   });
 }
 
+/**
+ * Returns the next action on the host's seal keys: read them, create the first, drop unused ones, or add one on
+ * request.
+ */
 function keyAction({ state, host, found: { keys }, keyRequest }: SecretsView): SecretAction | undefined {
   if (keys === undefined) return { type: 'readKeys' };
   if (keys.length === 0) return { type: 'addKey' };
@@ -65,8 +75,9 @@ function keyAction({ state, host, found: { keys }, keyRequest }: SecretsView): S
 }
 
 /**
- * Files need no quorum, because the host may need one of them to reach its cluster. But a crash can set the state
- * back, so the files of an earlier n3xd stay as they are until the state is current.
+ * Returns the secrets to write as files on this host, and the files to delete. This needs no quorum, because the host
+ * may need a file to reach its cluster. But a crash can roll the state back, so the files of an earlier n3xd stay as
+ * they are until the state is current.
  */
 function fileWork({ state, current, host, found }: SecretsView): { writes: Secret[]; unwanted: string[] } {
   const files = new Map(found.files.map(({ name, valueIndex }) => [name, valueIndex]));
@@ -80,8 +91,8 @@ function fileWork({ state, current, host, found }: SecretsView): { writes: Secre
   };
 }
 
-/** The disks of VMs that have ended without a stop, and will not start here again. */
-function leftDisks({ state, host, found }: SecretsView): string[] {
+/** Returns the secret disks of VMs that have ended without a stop, and will not start here again. */
+function leftoverDisks({ state, host, found }: SecretsView): string[] {
   return found.disks.filter((name) => {
     const vm = state.vm(name);
     return vm === undefined || !isExpectedOn(vm, host.id) || vm.power !== 'running' || isHalted(vm);
@@ -95,13 +106,13 @@ export function reconcileSecrets(view: SecretsView): SecretsPlan {
   const actions: SecretAction[] = unwanted.length === 0 ? [] : [{ type: 'removeFiles', names: unwanted }];
   const plan = { actions, writes, orders: [] };
   if (!view.current) return plan;
-  const disks = leftDisks(view);
+  const disks = leftoverDisks(view);
   if (disks.length > 0) actions.push({ type: 'removeDisks', names: disks });
   if (state.table('secret').size === 0 && view.keyRequest === undefined) return plan;
   const change = keyAction(view);
   if (change !== undefined) actions.push(change);
   if (found.keys === undefined || found.keys.length === 0) return plan;
-  // Otherwise it could replace its own wrap with one for a key that it no longer has.
+  // Announce the keys first. Otherwise the host could replace its own wrap with one for a key that it no longer has.
   if (!isAnnounced(host, found.keys)) return { ...plan, announce: found.keys };
   const work = wrapWork(state, host.id, secretUses(state), (one) => invalid.get(one.hostId) !== one.recipient);
   return { ...plan, orders: work.map(({ secret, missing }) => ({ secret, missing: firstReaders(host.id, missing) })) };

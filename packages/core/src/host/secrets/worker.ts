@@ -1,4 +1,7 @@
-/** The worker that keeps a host's seal keys, the wraps for others, and its plain values in step with the state. */
+/**
+ * The worker that keeps a host's seal keys, its decrypted secret files and the wraps for other readers in step with the
+ * state. A "wrap" is a secret's data key, encrypted for one reader.
+ */
 import type { BackoffLimits } from '../../base/backoff.ts';
 import { SECRETS_PER_COMMAND } from '../../machine/secret/commands.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
@@ -19,29 +22,39 @@ import { reconcileSecrets, type SecretsView, stillWanted } from './reconcile.ts'
 const RETRY: BackoffLimits = [1_000, 4_000];
 /** Time in ms for which a follower leaves the wraps of a secret to the leader. */
 const LEADER_FIRST_MS = 1_000;
-/** Fewest ticks between two runs for changes of the state, because a run reads all VMs. */
+/** Minimum ticks between two runs that state changes trigger, because a run reads all VMs. */
 const REST_TICKS = 2;
 
+/** Identifies an order, so that a changed secret or a new recipient does not wait for an earlier back-off. */
 function purposeOf({ secret, missing }: WrapOrder): string {
   return [secret.modifiedIndex, ...missing.map(({ recipient }) => recipient)].join();
 }
 
-/** It leaves its driver alone until the cluster has a secret, or the host has or needs a key. */
+/** Does not use its driver until the cluster has a secret, or the host has or needs a key. */
 export class SecretWorker extends Worker<'secrets', SecretAction> {
   #found: FoundSecrets | undefined;
   #keyRequest: SecretsView['keyRequest'];
   readonly #invalid = new Map<number, string>();
   /** Failed actions, by type. */
   readonly #failed = new Attempts<{ readonly failure: string }>(RETRY);
-  /** The actions that were in progress at the last wish. Their failure may have been repaired, and delays nothing. */
-  #beforeWish = new Set<number>();
-  /** By secret, so that a damaged one delays no other. Wraps that got lost on their way are made again. */
+  /**
+   * Tokens of the actions that were in progress at the last request for a seal key. Their failure causes no back-off,
+   * because its cause may have been repaired since.
+   */
+  #begunBeforeRequest = new Set<number>();
+  /**
+   * The back-offs are per secret, so that a damaged secret delays no other. Wraps that never reach the log are made
+   * again.
+   */
   readonly #writes = new Attempts<object>(RETRY);
   readonly #wraps = new Attempts<object>(RETRY);
   /** Since when each secret has needed wraps. */
   #dueSinceMs = new Map<string, number>();
   #made: { readonly token: number; readonly wrapped: readonly Wrapped[] } | undefined;
-  /** The state in which the last run found nothing to do. A snapshot replaces it, and its versions begin again. */
+  /**
+   * The state in which the last run found nothing to do. It is compared by identity, because a Raft snapshot replaces
+   * the state and resets its versions.
+   */
   #settledIn: ClusterState | undefined;
   protected override readonly schedule = {
     needs: 'secrets' as const,
@@ -61,9 +74,9 @@ export class SecretWorker extends Worker<'secrets', SecretAction> {
     else if (input.type === 'secretDone') this.#done(input.token, input.outcome, nowMs);
     else if (input.type === 'sealKeyWanted') {
       this.#keyRequest = { replaces: input.replaces ?? this.#keyRequest?.replaces };
-      // The request waits for the result of an attempt.
+      // The request waits for the result of an attempt, so skip any back-off.
       this.#failed.clear();
-      this.#beforeWish = new Set(this.running.keys());
+      this.#begunBeforeRequest = new Set(this.running.keys());
     } else return;
     this.schedule.restTicks = 0;
     this.wake();
@@ -73,7 +86,7 @@ export class SecretWorker extends Worker<'secrets', SecretAction> {
     const action = this.ended(token);
     if (action === undefined) return;
     if (failure === undefined) this.#failed.delete(action.type);
-    else if (!this.#beforeWish.has(token)) {
+    else if (!this.#begunBeforeRequest.has(token)) {
       const isNews = this.#failed.get(action.type)?.failure !== failure;
       if (isNews) this.host.ports.journal.log('warn', 'secrets.delayed', { message: failure });
       this.#failed.record(action.type, '', nowMs, { failure });
@@ -90,6 +103,7 @@ export class SecretWorker extends Worker<'secrets', SecretAction> {
     }
   }
 
+  /** Remembers and logs each recipient for which the driver could make no wrap. */
   #noteInvalid({ missing }: WrapOrder, { wraps }: Wrapped): void {
     for (const { hostId, recipient } of missing) {
       if (wraps.some((wrap) => wrap.hostId === hostId) || this.#invalid.get(hostId) === recipient) continue;
@@ -152,6 +166,7 @@ export class SecretWorker extends Worker<'secrets', SecretAction> {
     if (secrets.length > 0) this.#beginIfFree({ type: 'writeFiles', secrets });
   }
 
+  /** Proposes the finished wraps that are still wanted, and starts to make the missing ones. */
   #share(orders: readonly WrapOrder[], { nowMs, isLeader }: Turn): void {
     const secrets = stillWanted(this.#made?.wrapped ?? [], orders);
     if (secrets.length > 0) this.host.offer(`secretWrap/${this.#made?.token}`, { type: 'secretWrap', secrets });

@@ -1,14 +1,17 @@
-/** Carries out the order to shape this host, at most once. The port keeps the time limit. See docs/internals/decisions/shaping.md. */
+/**
+ * Executes an order to shape this host's traffic, at most once. The shaping port enforces the time limit. See
+ * docs/internals/decisions/shaping.md.
+ */
 import type { ClusterState } from '../../machine/state/state.ts';
 import { clip } from '../../machine/state/transaction.ts';
-import { figuresOf } from '../../model/host/link-profile.ts';
+import { linkParamsOf } from '../../model/host/link-profile.ts';
 import { type HostShape, SHAPE_FAILURE_MAX } from '../../model/host/shaping.ts';
 import { parseAddress } from '../../model/network/ip.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
 import { SHAPING_MIN_MS, type ShapingAction } from '../../ports/shaping.ts';
 import { type Schedule, type Turn, Worker } from '../worker.ts';
 
-/** Time in ms between two looks at a shaped host. */
+/** Time in ms between two checks that the shaping is still in place. */
 const LOOK_MS = 2_000;
 const MISSED = 'the host was unreachable or has restarted, so its traffic may never have been shaped';
 const REMOVED = 'something on the host has removed it early, such as a reload of the firewall';
@@ -18,13 +21,13 @@ interface Order {
   readonly index: number;
   readonly untilMs: number;
   readonly wasConfirmed: boolean;
-  /** `over`: it has no effect any more. `gone`: nothing is left of it. */
+  /** `over`: the shaping has no effect any more. `gone`: the port has also cleaned up after it. */
   stage: 'new' | 'on' | 'over' | 'gone';
   lookedMs: number;
   failure?: string | undefined;
 }
 
-/** All IP addresses at which other hosts may be. */
+/** Returns the IP addresses of all other hosts, without loopback and IPv6 link-local ones. */
 function peersOf(state: ClusterState, hostId: number): string[] {
   const all = [...state.hosts()].flatMap(({ id, addresses }) => (id === hostId ? [] : addresses));
   const texts = new Set(all.map((address) => address.split('/')[2] ?? ''));
@@ -57,7 +60,8 @@ export class ShapingWorker extends Worker<'shaping', ShapingAction> {
   protected reconcile({ state, nowMs }: Turn): void {
     if (this.running.size > 0) return;
     const shape = state.host(this.host.id)?.shape;
-    // The time counts from the last state without the order. A new daemon has seen none, so it has no time to give.
+    // The duration counts from the last run that saw no such order. A restarted daemon has had no such run, so it
+    // treats the order as expired.
     const fromMs = this.#ranMs ?? Number.NEGATIVE_INFINITY;
     this.#ranMs = nowMs;
     if (shape === undefined || shape.step === 'failed') return;
@@ -78,6 +82,7 @@ export class ShapingWorker extends Worker<'shaping', ShapingAction> {
     this.host.offer(`hostShaped/${index}`, { type: 'hostShaped', hostId: this.host.id, index, isOn, ...why });
   }
 
+  /** Returns the next action for the order, if one is due. */
   #next(
     state: ClusterState,
     { index, step, profile }: HostShape,
@@ -87,7 +92,7 @@ export class ShapingWorker extends Worker<'shaping', ShapingAction> {
     if (order.stage === 'gone') return undefined;
     if (order.stage === 'over' || step === 'ending') return { type: 'end' };
     if (order.stage === 'on') return nowMs - order.lookedMs < LOOK_MS ? undefined : { type: 'look' };
-    const links = figuresOf(state.cluster, profile);
+    const links = linkParamsOf(state.cluster, profile);
     const forMs = Math.floor(order.untilMs - nowMs);
     if (links === undefined || forMs < SHAPING_MIN_MS) return { type: 'look' };
     return { type: 'begin', index, links, peers: peersOf(state, this.host.id), forMs };

@@ -1,6 +1,9 @@
 /**
  * The reconciler of a host's snapshots. It takes and fetches what the log asks for, reports what is on the disks, and
  * deletes a snapshot only when the log no longer wants it here. Pure and level-triggered.
+ *
+ * A "target" is a host that must fetch a snapshot. A "view" is a snapshot that takes no space, is not durable, and can
+ * end at any time. A "line" is the history of a volume, which continues across restores and failovers.
  */
 
 import { activeJobs } from '../../machine/backup/queue.ts';
@@ -37,7 +40,7 @@ import type { StartBlocker } from '../volumes/start-blocker.ts';
 const QUIET_ATTEMPTS = 3;
 /** The part of its interval that a replica may spend on comparing data that has not changed. */
 const COMPARED_SHARE = 0.2;
-/** The log learns the progress of a copy of at least so many MiB, in steps of so many percent. */
+/** The progress of a copy is reported only if it has at least this many MiB, in steps of `PERCENT_STEP`. */
 const LONG_COPY_MIB = 1_024;
 const PERCENT_STEP = 5;
 const MIB = 1_048_576;
@@ -63,7 +66,7 @@ export interface SnapshotInput {
   /** The actions in progress, by id. */
   readonly running: ReadonlyMap<string, SnapshotAction['type']>;
   readonly trouble: (id: string) => SnapshotTrouble | undefined;
-  /** Why a volume is not the data of its VM's guest. */
+  /** Returns why a volume does not hold the data of its VM's guest, if so. */
   readonly wrongDisk?: (uid: string) => string | undefined;
   readonly mirrors?: ObservedMirrors;
 }
@@ -74,8 +77,11 @@ export interface SnapshotSteps {
   readonly reports: SnapshotCommand<'snapshotTaken' | 'snapshotFailed' | 'snapshotFetched' | 'snapshotSeen'>[];
 }
 
-/** The room of a pool that a snapshot must leave to volumes. Volumes that will be filled from it do not count. */
-function promised({ state, hostId }: SnapshotInput, { id, purpose, parts }: Snapshot, pool: string) {
+/**
+ * Returns the `promisedMib` field: the pool capacity that a snapshot must leave free for volumes. Volumes that will be
+ * filled from this snapshot do not count.
+ */
+function promisedMibField({ state, hostId }: SnapshotInput, { id, purpose, parts }: Snapshot, pool: string) {
   const host = state.host(hostId);
   const isFilled = (volume: VmVolume): boolean =>
     volume.origin?.type === 'snapshot'
@@ -88,21 +94,22 @@ function promised({ state, hostId }: SnapshotInput, { id, purpose, parts }: Snap
   return mib === 0 ? {} : { promisedMib: mib };
 }
 
-type Taken = Extract<SnapshotAction, { type: 'take' }>['volumes'][number];
+type VolumeToTake = Extract<SnapshotAction, { type: 'take' }>['volumes'][number];
 
 /** The volumes of a `take`, or why it must fail. Undefined while this host opens a mirror for it. */
-function volumesToTake(input: SnapshotInput, snapshot: Snapshot): Taken[] | string | undefined {
+function volumesToTake(input: SnapshotInput, snapshot: Snapshot): VolumeToTake[] | string | undefined {
   const { state, hostId, mirrors } = input;
-  // Other snapshots soon give their room back, and a backup must not fail for room that no guest uses yet.
+  // Only user and scheduled snapshots respect promised capacity. The others soon free their space, and a backup must
+  // not fail over space that no guest uses yet.
   const isKept = snapshot.purpose === 'user' || snapshot.purpose === 'schedule';
-  const volumes: Taken[] = [];
+  const volumes: VolumeToTake[] = [];
   for (const { uid, sizeMib } of snapshot.parts) {
     const volume = volumeOf(state, uid)?.volume;
     if (volume === undefined) continue;
     const unfillableMib = state.indexes.unused.emptyMib(hostId, volume.pool);
     const taken = { ...hostVolume(volume), writer: volume.writer, ...(unfillableMib > 0 && { unfillableMib }) };
     if (volume.mirror === undefined) {
-      volumes.push({ ...taken, ...(isKept && promised(input, snapshot, volume.pool)) });
+      volumes.push({ ...taken, ...(isKept && promisedMibField(input, snapshot, volume.pool)) });
       continue;
     }
     const mirror = openingToRead(state, volume.mirror.name, hostId, mirrors);
@@ -112,11 +119,15 @@ function volumesToTake(input: SnapshotInput, snapshot: Snapshot): Taken[] | stri
   return volumes;
 }
 
-/** Whether nobody needs a snapshot on its own host once it was read. Nothing takes a replica of a stopped VM again. */
+/**
+ * Whether a view is enough, because the snapshot's own host does not need it once it has been read. The replica of a
+ * stopped VM must be durable, because it is never taken again.
+ */
 function mayStayView(state: ClusterState, { purpose, of }: Snapshot): boolean {
   return inForce(state, 8) && (purpose === 'backup' || (purpose === 'replica' && of?.stopped !== true));
 }
 
+/** Adds the step for a pending snapshot: the action that takes it, or the report of its result. */
 function take(input: SnapshotInput, snapshot: Snapshot, steps: SnapshotSteps) {
   const { state, hostId, observed, running, trouble } = input;
   const { id, parts, quiesce } = snapshot;
@@ -166,8 +177,11 @@ function take(input: SnapshotInput, snapshot: Snapshot, steps: SnapshotSteps) {
   }
 }
 
-/** The problem to report about a fetch. It is empty once the fetch makes progress, and undefined without news. */
-function fetchNews(
+/**
+ * Returns the progress or the problem to report about a fetch. `problem` is empty once the fetch makes progress.
+ * Undefined if there is nothing new.
+ */
+function fetchReport(
   { state, observed, trouble }: SnapshotInput,
   { id, parts }: Snapshot,
   target: SnapshotTarget,
@@ -198,9 +212,13 @@ function fetchAction(input: SnapshotInput, snapshot: Snapshot): SnapshotAction |
   if (sourceId === undefined || failed?.isDue === false) return undefined;
   const volumes = parts.map((part) => {
     const base = commonBase(state, part.line, [hostId, sourceId], snapshotIndex(id));
-    return { ...hostVolume(part), ...promised(input, snapshot, part.pool), ...(base === undefined ? {} : { base }) };
+    return {
+      ...hostVolume(part),
+      ...promisedMibField(input, snapshot, part.pool),
+      ...(base === undefined ? {} : { base }),
+    };
   });
-  // An older n3xd could not read such a replica.
+  // Before format 8, no `compareMs` is set, because an older n3xd could not read the resulting replica.
   const vm = snapshot.purpose === 'replica' && inForce(state, 8) ? volumesOf(state, snapshot)[0]?.vm : undefined;
   const plan = vm && replicaPlan(state, vm);
   return {
@@ -251,12 +269,18 @@ function beginFetch(input: SnapshotInput, snapshot: Snapshot, busyLines: Set<str
   for (const line of lines) busyLines.add(line);
 }
 
-/** A host that is away keeps a view only if it has done much of a long copy. */
+/**
+ * Whether a target counts as a reader of a view. An unreachable target counts only if it has reported progress on a
+ * long copy.
+ */
 function isReading(state: ClusterState, { hostId, copiedPercent }: SnapshotTarget): boolean {
   return state.host(hostId)?.reachable === true || copiedPercent !== undefined;
 }
 
-/** Ends this host's view once nobody reads it, and reports its end. False when nothing is left to do for that. */
+/**
+ * Releases this host's view once nobody reads it, and reports its end. Returns false once the view is gone from both
+ * the host and the log.
+ */
 function endView(
   { state, hostId, observed, running, trouble }: SnapshotInput,
   snapshot: Snapshot,
@@ -275,7 +299,7 @@ function endView(
 }
 
 /** Reports whether this host has a snapshot that was taken, and fetches it if this host is one of its targets. */
-function keep(input: SnapshotInput, snapshot: Snapshot, busyLines: Set<string>, steps: SnapshotSteps): void {
+function reportOrFetch(input: SnapshotInput, snapshot: Snapshot, busyLines: Set<string>, steps: SnapshotSteps): void {
   const { hostId, observed } = input;
   const { id } = snapshot;
   const found = observed.get(id);
@@ -295,7 +319,7 @@ function keep(input: SnapshotInput, snapshot: Snapshot, busyLines: Set<string>, 
       ...(percent !== undefined && { percent }),
     });
   } else {
-    const news = fetchNews(input, snapshot, target);
+    const news = fetchReport(input, snapshot, target);
     if (news !== undefined) steps.reports.push({ type: 'snapshotFetched', hostId, id, since: target.since, ...news });
     beginFetch(input, snapshot, busyLines, steps);
   }
@@ -316,12 +340,12 @@ export function reconcileSnapshots(input: SnapshotInput): SnapshotSteps {
     if (running.get(id) === 'drop') continue;
     if (snapshot === undefined || !isWanted(state, hostId, id)) drop(input, id, steps);
     else if (isPending(snapshot)) take(input, snapshot, steps);
-    else keep(input, snapshot, busyLines, steps);
+    else reportOrFetch(input, snapshot, busyLines, steps);
   }
   return steps;
 }
 
-/** A VM does not start while a snapshot that was requested before is still to be taken. */
+/** Returns the blocker that delays a VM's start until its pending snapshots are taken. */
 export function snapshotBlocker(state: ClusterState, vm: Vm, hostId: number): StartBlocker | undefined {
   const pending = vmVolumes(vm)
     .flatMap((volume) => snapshotsOf(state, volume))

@@ -1,4 +1,7 @@
-/** The reconciler of the VMs that a host builds while the commit of a follow waits. Pure and level-triggered. */
+/**
+ * The reconciler of builds in advance: while a follow's commit waits, a host builds the VMs that the commit will create
+ * or change. Pure and level-triggered.
+ */
 import { builderOf, buildsFor } from '../../machine/follow/builds.ts';
 import { BUILT_BATCH, type FollowCommand } from '../../machine/follow/commands.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
@@ -12,7 +15,7 @@ import { vouchedVm } from '../vm/vouched.ts';
 import { driverVm } from '../vm/want.ts';
 import type { StandbyInput } from './reconcile.ts';
 
-/** A build that may work later fails this often before the cluster hears of it. */
+/** A retriable build failure is reported to the cluster only after this many attempts. */
 const QUIET_ATTEMPTS = 3;
 
 /** Why a build has failed. */
@@ -22,7 +25,7 @@ export interface AheadFailure {
 
 /** Input of a reconciliation. */
 export interface AheadInput extends Pick<StandbyInput, 'state' | 'hostId' | 'nowMs' | 'held' | 'running'> {
-  /** By the name of the VM. The purpose of each is its commit. */
+  /** By the name of the VM. Each entry's `purpose` is the commit that was built. */
   readonly failures: Attempts<AheadFailure>;
 }
 
@@ -32,7 +35,7 @@ export interface AheadWork {
   readonly reports: FollowCommand<'followBuilt'>[];
   /** The commit of each VM that this host must build. */
   readonly wanted: ReadonlyMap<string, string>;
-  /** The VMs whose held runner must stay. It does until its commit ends, also if the VM has moved. */
+  /** The VMs whose held runner must be kept. It is kept until its commit ends, even if the VM has moved. */
   readonly needed: ReadonlySet<string>;
   /** The VM whose build is in progress and no longer needed. */
   readonly unwanted: string | undefined;
@@ -40,8 +43,8 @@ export interface AheadWork {
 
 type Report = FollowCommand<'followBuilt'>['reports'][number];
 
-/** The VM as its step will ask for it, with the sources that it will get then. */
-function comingVm(state: ClusterState, hostId: number, build: AheadBuild): DriverVm {
+/** Returns the VM as it will be once the commit's step for it is applied, with the sources that it will get then. */
+function futureVm(state: ClusterState, hostId: number, build: AheadBuild): DriverVm {
   const { name, uid, spec, allocation, hardware } = build;
   const vm = state.vm(name);
   const blank = { name, uid, epoch: 0, generation: 1, fenced: false, rebuilds: 0, ...(hardware && { hardware }) };
@@ -52,7 +55,7 @@ function comingVm(state: ClusterState, hostId: number, build: AheadBuild): Drive
   return { ...rest, spec, allocation, ...(pins.length > 0 && { pins }) };
 }
 
-/** The builds of this host whose steps are yet to come. */
+/** Returns the builds that this host must do for steps that are not applied yet. */
 function ownBuilds({ state, hostId }: AheadInput, change: Change): AheadBuild[] {
   // While the hosts are updated, VMs move away and return.
   if (change.phase !== 'planned' && change.phase !== 'steps') return [];
@@ -90,10 +93,10 @@ export function reconcileAhead(input: AheadInput): AheadWork {
       if (running.has(name) || failures.isWaiting(name, commit, nowMs)) continue;
       due.push({ build, commit, attempts: failures.of(name, commit)?.attempts ?? 0 });
     }
-    // Each report writes the whole follow, so good news waits for the last build.
+    // Each report rewrites the whole follow, so successes are held back until every build has been attempted.
     const reports = own.flatMap((one) => reportOf(input, commit, one) ?? []).slice(0, BUILT_BATCH);
-    const isThrough = missing.every(({ name }) => failures.of(name, commit) !== undefined);
-    if (reports.some(({ result }) => isThrough || result !== 'built'))
+    const areAllAttempted = missing.every(({ name }) => failures.of(name, commit) !== undefined);
+    if (reports.some(({ result }) => areAllAttempted || result !== 'built'))
       commands.push({ type: 'followBuilt', name: follow.name, hostId, commit, reports });
   }
   const present = [...running.values()].find((one) => one.type === 'build');
@@ -103,7 +106,7 @@ export function reconcileAhead(input: AheadInput): AheadWork {
       type: 'build',
       name: next.build.name,
       runner: next.commit,
-      vm: comingVm(state, hostId, next.build),
+      vm: futureVm(state, hostId, next.build),
     },
     reports: commands,
     wanted,

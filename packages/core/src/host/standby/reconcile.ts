@@ -7,11 +7,11 @@ import { isExpectedOn } from '../../model/move/move.ts';
 import type { StandbyHost, StandbyProblem } from '../../model/standby/standby.ts';
 import { type Vm, vmPriority } from '../../model/vm/vm.ts';
 import { wantedBuild } from '../../model/vm/wanted-build.ts';
-import { type HeldRunner, isAhead, NOT_COPIED, type StandbyAction } from '../../ports/standby.ts';
+import { type HeldRunner, isBuiltAhead, NOT_COPIED, type StandbyAction } from '../../ports/standby.ts';
 import { vouchedVm } from '../vm/vouched.ts';
 import { driverVm } from '../vm/want.ts';
 
-/** A failed copy is repeated this often before the cluster hears of it. */
+/** A failed copy is reported to the cluster only after this many attempts. */
 const QUIET_ATTEMPTS = 3;
 /** Maximum number of releases in progress. */
 const RELEASES_MAX = 32;
@@ -52,23 +52,23 @@ export interface StandbyWork {
 function reportOf(vm: Vm, known: StandbyHost, { held, troubles }: StandbyInput): StandbyReport | undefined {
   const { name, uid } = vm;
   const wanted = wantedBuild(vm)?.runner;
-  const has = isAhead(held.get(name)) ? undefined : held.get(name);
+  const has = isBuiltAhead(held.get(name)) ? undefined : held.get(name);
   const trouble = troubles.get(name);
   if (wanted !== undefined && has !== wanted) {
     const isRefused = known.runner === wanted && known.problem !== undefined;
     if (trouble?.runner === wanted && (trouble.problem.reason !== NOT_COPIED || trouble.attempts >= QUIET_ATTEMPTS)) {
-      // The message has numbers that change all the time.
+      // Compare only the reason, because the message has numbers that change all the time.
       const isKnown = isRefused && known.problem?.reason === trouble.problem.reason;
       return isKnown ? undefined : { name, uid, runner: wanted, problem: trouble.problem };
     }
-    // A restarted daemon has forgotten its troubles. The last one counts until an attempt says otherwise.
+    // A restarted daemon has forgotten its failures. The recorded problem stands until a new attempt has a result.
     if (isRefused) return undefined;
   }
   if (known.runner === has && known.problem === undefined) return undefined;
   return has === undefined ? { name, uid } : { name, uid, runner: has };
 }
 
-/** Whether the VM comes to this host, and its own directory may have no link to its runner yet. */
+/** Whether the VM is arriving on this host, so that the VM's directory may have no link to its runner yet. */
 function isArriving(vm: Vm | undefined, hostId: number): boolean {
   if (vm === undefined || !isExpectedOn(vm, hostId) || vm.power !== 'running' || vm.deleting) return false;
   // During a move, the status is still that of the old host.
@@ -76,19 +76,26 @@ function isArriving(vm: Vm | undefined, hostId: number): boolean {
   return vm.status.currentRunner === undefined || vm.status.phase === 'building';
 }
 
+/** A runner that this host must still copy. */
 interface Missing extends HeldRunner {
   readonly vm: Vm;
   readonly attempts: number;
   readonly priority: number;
 }
 
-/** A runner that fails again and again must not keep the others waiting. */
+/**
+ * Whether `a` is copied before `b`. Fewer failed attempts come first, so that a failing runner does not starve the
+ * others. Then priority and name decide.
+ */
 function comesFirst(a: Missing, b: Missing): boolean {
   return (a.attempts - b.attempts || b.priority - a.priority || (a.name < b.name ? -1 : 1)) < 0;
 }
 
-/** No runner is copied from a confined host, so this host may have to build. */
-function holdOf({ state, hostId }: StandbyInput, { vm, name, runner }: Missing): StandbyAction {
+/**
+ * Returns the action that copies and holds a runner. No runner is copied from a confined host, so this host may have to
+ * build it.
+ */
+function holdAction({ state, hostId }: StandbyInput, { vm, name, runner }: Missing): StandbyAction {
   const own = vouchedVm(state, hostId, vm, driverVm(vm, 0));
   const mayBuild = own.claimed !== undefined || (vm.assignment !== null && isConfined(state, vm.assignment.hostId));
   return { type: 'hold', name, runner, ...(mayBuild && { vm: own }) };
@@ -109,7 +116,7 @@ function dueCopy({ nowMs, running, troubles }: StandbyInput, vm: Vm, runner: str
   return { vm, name, runner, attempts: trouble?.attempts ?? 0, priority: vmPriority(vm) };
 }
 
-/** Releases the runners of VMs that this host no longer stands by for. */
+/** Returns the actions that release the runners of VMs for which this host is no longer a standby host. */
 function releases(
   { state, hostId, nowMs, held, running, troubles, ahead }: StandbyInput,
   names: ReadonlySet<string>,
@@ -117,7 +124,9 @@ function releases(
   const actions: StandbyAction[] = [];
   for (const name of held.keys()) {
     if (running.size + actions.length >= RELEASES_MAX) break;
-    const isNeeded = isAhead(held.get(name)) ? ahead?.has(name) : names.has(name) || isArriving(state.vm(name), hostId);
+    const isNeeded = isBuiltAhead(held.get(name))
+      ? ahead?.has(name)
+      : names.has(name) || isArriving(state.vm(name), hostId);
     if (isNeeded || running.has(name)) continue;
     const trouble = troubles.get(name);
     if (trouble?.runner !== undefined || nowMs >= (trouble?.notBeforeMs ?? nowMs))
@@ -147,6 +156,6 @@ export function reconcileStandby(input: StandbyInput): StandbyWork {
     if (missing !== undefined && (next === undefined || comesFirst(missing, next))) next = missing;
   }
   const actions = releases(input, names).filter(({ name }) => name !== next?.name);
-  if (copy === undefined && next !== undefined) actions.push(holdOf(input, next));
+  if (copy === undefined && next !== undefined) actions.push(holdAction(input, next));
   return { actions, reports, unwanted: isCopyWanted ? undefined : copy?.name };
 }

@@ -16,30 +16,33 @@ import { reconcileStandby, type StandbyTrouble } from './reconcile.ts';
 
 /** After a lack of space, no copy begins for this many ms. Thousands of VMs may lack it, and each attempt runs Nix. */
 const NO_SPACE_PAUSE_MS = 2_000;
-/** The same after any other failure. */
+/** After any other failure, no copy begins for this many ms. */
 const FAILURE_PAUSE_MS = 500;
 
-/** Between two builds for a commit. One may take hours, or all the memory. */
+/** The back-off between two builds for a commit. A build may take hours, or use all the memory. */
 const REBUILD: BackoffLimits = [2_000, 600_000];
 
 /** One action at a time for each VM. */
 export class StandbyWorker extends Worker<'standby', StandbyAction> {
   readonly #troubles = new Attempts<Pick<StandbyTrouble, 'runner' | 'problem'>>();
-  /** The purpose of each is its commit. */
+  /** Failed builds in advance, by VM. Each entry's `purpose` is the commit that was built. */
   readonly #failures = new Attempts<AheadFailure>(REBUILD);
-  /** Null before the first look. */
+  /** The held runners, by VM. Null before the first observation. */
   #held: ReadonlyMap<string, string> | null = null;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
   /** Index of the state in which nothing was left to do; -1 while there is work. */
   #settledAt = -1;
-  /** It polls, so log entries in between cost nothing here. Only a change of the VM that it copies cannot wait. */
+  /**
+   * The worker polls, so other log entries cost nothing here. Only a change of the VM whose runner is being copied
+   * triggers a run at once.
+   */
   protected override readonly schedule: Schedule = {
     needs: 'standby',
-    revision: (state) => this.#copied(state)?.modifiedIndex ?? 0,
+    revision: (state) => this.#vmBeingCopied(state)?.modifiedIndex ?? 0,
   };
 
   /** The VM whose copy is in progress. After a rollback, the copy would replace the runner that the VM needs. */
-  #copied(state: ClusterState): Vm | undefined {
+  #vmBeingCopied(state: ClusterState): Vm | undefined {
     for (const { type, name } of this.running.values()) if (type === 'hold') return state.vm(name);
     return undefined;
   }
@@ -88,6 +91,7 @@ export class StandbyWorker extends Worker<'standby', StandbyAction> {
     this.host.ports.journal.log('warn', 'host.buildAheadFailed', { vm: name, commit, reason, message });
   }
 
+  /** Ends the back-off of the copies that failed on the space limit. */
   #spaceFreed(nowMs: number): void {
     for (const [name, trouble] of this.#troubles) {
       if (trouble.problem.reason === OVER_LIMIT) this.#troubles.set(name, { ...trouble, notBeforeMs: nowMs });

@@ -1,6 +1,7 @@
 /**
- * The start order in reverse: a guest shuts down after the successors that shut down with it. These rules only delay a stop
- * that is due for another reason, and only for a limited time.
+ * Applies the start order in reverse: a guest shuts down after those of its successors that shut down too. A VM's
+ * "successors" are the VMs that start after it. These rules only delay a stop that is due for another reason, and only
+ * for a limited time.
  */
 import { losesQuorum } from '../../lease/planned-work.ts';
 import {
@@ -20,14 +21,14 @@ export interface StopMoment {
   readonly state: ClusterState;
   readonly hostId: number;
   readonly observed: readonly ObservedVm[];
-  /** Whether the state shows what happens on other hosts. */
+  /** Whether the state is recent enough to show what happens on other hosts. */
   readonly isInformed: boolean;
   /** Time in ms since the stop became due. */
   readonly waitedMs: number;
 }
 
-/** The host on which the VM has a process, as far as this host can tell. */
-function runsOn({ state, hostId, observed, isInformed }: StopMoment, vm: Vm): Host | undefined {
+/** Returns the host on which the VM has a process, as far as this host can tell. */
+function runningHostOf({ state, hostId, observed, isInformed }: StopMoment, vm: Vm): Host | undefined {
   const host = state.host(vm.assignment?.hostId);
   if (host?.id === hostId)
     return observed.some(({ managed, process }) => managed?.uid === vm.uid && process !== undefined) ? host : undefined;
@@ -36,10 +37,13 @@ function runsOn({ state, hostId, observed, isInformed }: StopMoment, vm: Vm): Ho
     : undefined;
 }
 
-/** The successors of a VM that run and for which `isEnding` holds, until its time limit has passed. */
+/**
+ * Returns the running successors of a VM for which `isEnding` holds. Empty once the VM's time limit for waiting has
+ * passed.
+ */
 function endingFirst(moment: StopMoment, vm: Vm, isEnding: (successor: Vm, host: Host) => boolean): Vm[] {
   const ending = successorsOf(moment.state, vm).filter((successor) => {
-    const host = runsOn(moment, successor);
+    const host = runningHostOf(moment, successor);
     return host !== undefined && isEnding(successor, host);
   });
   return ending.length > 0 && moment.waitedMs < stopWaitSeconds(moment.state, vm) * 1000 ? ending : [];
@@ -55,25 +59,34 @@ export function stoppingFirst(moment: StopMoment, vm: Vm): string[] {
   return first.map(({ name }) => name).sort();
 }
 
-/** Whether the host shuts down too. `cluster shutdown` gives its orders one after another, so at first any host may. */
+/**
+ * Whether the given host may be shutting down too. At first any host may be, because `cluster shutdown` gives its
+ * orders one after another.
+ */
 function mayGoDown({ hostId, waitedMs }: StopMoment, { id, shutdownIndex }: Host): boolean {
   return id === hostId || shutdownIndex !== undefined || waitedMs < ANNOUNCEMENT_SECONDS * 1000;
 }
 
-/** Whether any host that shuts down waits for a successor on another host. It learns of its end through the log. */
+/**
+ * Whether any host that shuts down waits for a successor on another host. Only the log can tell it that the successor
+ * has stopped.
+ */
 function needsLog(moment: StopMoment): boolean {
   const { state } = moment;
   return [...state.indexes.successors.keys()].some((name) => {
     const one = vmOrSet(state, name);
     return (one === undefined ? [] : vmsOf(state, one)).some((vm) => {
-      const home = runsOn(moment, vm);
+      const home = runningHostOf(moment, vm);
       if (home === undefined || !mayGoDown(moment, home)) return false;
       return endingFirst(moment, vm, (_, host) => host !== home && mayGoDown(moment, host)).length > 0;
     });
   });
 }
 
-/** Whether the quorum may go with this host. Of several voters that go together, only the log can tell which one is spare. */
+/**
+ * Whether the cluster may lose its quorum if this host stops. When several voters stop together, only the log can tell
+ * which of them is not needed.
+ */
 function keepsQuorum({ state, hostId, waitedMs }: StopMoment): boolean {
   const voters = [...state.hosts()].filter(({ membership }) => membership === 'voter').map(({ id }) => id);
   if (!voters.includes(hostId)) return false;
@@ -86,13 +99,16 @@ function namesOnHost(state: ClusterState, hostId: number, isHeld: (vm: Vm) => bo
   return held.map(({ name }) => name).sort();
 }
 
-/** What may have to wait if the host shuts down. The driver must know it before systemd begins to stop units. */
+/**
+ * Returns the guests that may have to wait if the host shuts down. The driver must know them before systemd begins to
+ * stop units.
+ */
 export function orderInAdvance(state: ClusterState, hostId: number): ShutdownOrder {
   if (state.indexes.successors.size === 0) return { held: [], staysUp: false };
   return { held: namesOnHost(state, hostId, (vm) => successorsOf(state, vm).length > 0), staysUp: true };
 }
 
-/** What must still wait while the host shuts down. */
+/** Returns the guests that must still wait while the host shuts down, and whether n3xd must stay up for the quorum. */
 export function orderAtShutdown(moment: StopMoment): ShutdownOrder {
   const isHeld = (vm: Vm) => endingFirst(moment, vm, (_, host) => mayGoDown(moment, host)).length > 0;
   return {

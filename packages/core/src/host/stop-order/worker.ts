@@ -6,10 +6,13 @@ import type { DriverInput } from '../../ports/driver-input.ts';
 import { type Schedule, type Turn, Worker } from '../worker.ts';
 import { orderAtShutdown, orderInAdvance } from './rules.ts';
 
-/** Time in ms without a current state after which other hosts are not awaited. A change of the leader takes less. */
+/**
+ * After this many ms without a current state, successors on other hosts are no longer awaited. A change of leader takes
+ * less.
+ */
 const UNINFORMED_MS = 5_000;
 
-/** It runs on any state: a power failure may have taken the quorum, and the order on this host still holds. */
+/** Runs even on a stale state: a power failure may have cost the quorum, and the order on this host still applies. */
 export class StopOrderWorker extends Worker<'driver'> {
   protected override readonly schedule: Schedule = {
     runsAlways: true,

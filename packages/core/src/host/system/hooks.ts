@@ -12,7 +12,10 @@ import type { ObservedSystem, ObservedTurn, SystemAction, SystemChange } from '.
 
 type Ended = Extract<RolloutReport, { type: 'ended' }>;
 
-/** What must happen before a change is armed: an action, or why the turn ends. Undefined when the change may begin. */
+/**
+ * Returns what must happen before a change is armed: an action, or the reason why the turn must end. Undefined when the
+ * change may begin.
+ */
 export function beforeChange(
   state: ClusterState,
   one: RolloutHost,
@@ -22,16 +25,20 @@ export function beforeChange(
   const { hostId, back, mayStop } = one;
   if (hasHooks !== true) return undefined;
   if (turn?.before === undefined) return { type: 'hook', hook: 'before', turn: change };
-  // A broken hook must not hold a host on the system that has brought it.
+  // A rollback ignores a failed hook, so that the hook cannot trap the host on the system that installed it.
   if (!turn.before.ok && back !== true) return turn.before.message;
-  // The hook may have taken minutes, and the cluster gave the turn before it.
+  // Check again that the host can be spared: the cluster granted the turn before the hook, which may have taken
+  // minutes.
   const host = state.host(hostId);
   const need = host && (whyNeeded(state, host, []) ?? (mayStop ? undefined : rebootBlocker(state, one, host)));
   if (need === undefined && turn.after === undefined) return undefined;
   return 'another voter or a VM of a set became unavailable while the hook ran, so the host was not changed';
 }
 
-/** What must happen before the end of a turn is reported, and then the report with the outcome of the hook. */
+/**
+ * Returns the action that runs the `after` hook, if that is still due. Otherwise returns the report, with the hook's
+ * failure added.
+ */
 export function afterChange(report: Ended, { turn }: ObservedSystem): SystemAction | Ended {
   if (turn === undefined || turn.after?.ok === true) return report;
   if (turn.after === undefined) return { type: 'hook', hook: 'after', turn };
@@ -42,7 +49,9 @@ export function afterChange(report: Ended, { turn }: ObservedSystem): SystemActi
   return { ...report, message, ...(report.kept && { ill: true }) };
 }
 
-/** Ends a turn that is over for the cluster. */
+/**
+ * Returns the next clean-up action for a turn that the cluster has ended: run the `after` hook, then forget the turn.
+ */
 export function leaveTurn(turn: ObservedTurn): SystemAction {
   return turn.after === undefined ? { type: 'hook', hook: 'after', turn } : { type: 'forgetTurn' };
 }

@@ -1,10 +1,10 @@
 /**
- * Decides the next step of this host in a rollout: compares what the cluster allows with the change on the host's disk.
- * Everything follows from these two, so n3xd may end at any moment, and the next one continues.
+ * Decides the next step of this host in a rollout, by comparing what the cluster allows with the record of the change
+ * on the host's disk. Everything follows from these two, so n3xd may exit at any moment, and continues after a restart.
  *
- * The host keeps a new system only after the log has allowed it. If the log cannot be reached in time, the timer takes
- * the host back. So the cluster may have allowed a system that the host did not keep; what the host reports at the end
- * is what happened.
+ * A change is "armed" with a timer that rolls the host back. The host keeps a new system only after the log has allowed
+ * it. If the log cannot be reached in time, the timer fires. So the cluster may have allowed a system that the host did
+ * not keep, and only the host's final report tells what happened.
  */
 
 import type { RolloutReport } from '../../machine/rollout/commands.ts';
@@ -42,8 +42,11 @@ function cleanUp({ token, decision, isOver }: ObservedChange): SystemStep {
   return act({ type: 'back', token, reason: 'the rollout has ended without this host', interrupted: 'aborted' });
 }
 
-/** All hosts build the same revision of the flake, also when its branch moves on meanwhile. */
-function beforeBuild(rollout: Rollout, { locked }: ObservedSystem, mustLock: boolean): SystemStep {
+/**
+ * Returns the step that builds the system. With `mustLock`, it locks the flake and reports that instead, so that all
+ * hosts build the same revision even if the branch moves.
+ */
+function lockOrBuildStep(rollout: Rollout, { locked }: ObservedSystem, mustLock: boolean): SystemStep {
   const { name, createdIndex, spec } = rollout;
   const flake = rollout.locked ?? spec.flake;
   if (flake === undefined || !mustLock) {
@@ -69,11 +72,11 @@ function whileBuilding(
   if (built === undefined && isQueuedBuilder(state, rollout, one.hostId)) return undefined;
   const step = revisionStep(state, rollout, one.hostId);
   if (step === 'wait') return undefined;
-  if (built === undefined) return beforeBuild(rollout, system, step === 'lock');
+  if (built === undefined) return lockOrBuildStep(rollout, system, step === 'lock');
   const { to, way, message } = built;
   const { action } = rollout.spec;
   if (built.retriable && isUnattended(state, rollout)) {
-    if (one.retrying && one.message === message) return beforeBuild(rollout, system, step === 'lock');
+    if (one.retrying && one.message === message) return lockOrBuildStep(rollout, system, step === 'lock');
     return { type: 'report', rollout, report: { type: 'retrying', message } };
   }
   if (to === null) return { type: 'report', rollout, report: { type: 'failed', message } };
@@ -82,19 +85,22 @@ function whileBuilding(
   return { type: 'report', rollout, report: { type: 'built', from: running, to, way, changes: message, unchanged } };
 }
 
-/** The change that the cluster allows; undefined while it allows none. */
-function allowed({ createdIndex, spec }: Rollout, { token, from, to, way }: RolloutHost): SystemChange | undefined {
+/** Returns the change that the cluster allows; undefined while it allows none. */
+function allowedChange(
+  { createdIndex, spec }: Rollout,
+  { token, from, to, way }: RolloutHost,
+): SystemChange | undefined {
   if (token === undefined || from === undefined || to === undefined || way === undefined) return undefined;
   return { token, createdIndex, from, to, way, checks: spec.checks, timeoutSeconds: spec.timeoutSeconds };
 }
 
-/** The next step of a change that is neither kept nor taken back yet. */
+/** Returns the next step of a change that is neither kept nor rolled back yet. */
 function whileOpen(rollout: Rollout, one: RolloutHost, change: SystemChange, found: ObservedChange): SystemStep {
   const { token } = change;
   const back = (reason: string, interrupted?: Interruption): SystemStep =>
     act({ type: 'back', token, reason, ...(interrupted === undefined ? {} : { interrupted }) });
   if (rollout.state === 'returning' && one.back !== true) return back('the rollout was aborted', 'aborted');
-  // A restart of the host has ended the timer, so nothing would take the host back any more.
+  // A restart of the host has ended the timer, so nothing would roll the host back any more.
   if (!found.armed) return back('the host restarted before the change was complete', 'restarted');
   if (one.step === 'keeping') return act({ type: 'keep', token });
   const { activated, checked } = found;
@@ -106,7 +112,8 @@ function whileOpen(rollout: Rollout, one: RolloutHost, change: SystemChange, fou
   return { type: 'report', rollout, report: { type: 'passed', token } };
 }
 
-function goOn(
+/** Returns the next step of an allowed change, from arming it to reporting its end. */
+function continueChange(
   state: ClusterState,
   rollout: Rollout,
   one: RolloutHost,
@@ -139,16 +146,16 @@ function goOn(
     : act({ type: 'back', token, reason: found.message });
 }
 
-/** An updated host repeats the checks until the rollout is over. */
-function stayWell(rollout: Rollout, { ill, back }: RolloutHost, system: ObservedSystem): SystemStep | undefined {
+/** Makes an updated host repeat the checks until the rollout is over, and reports a failed check. */
+function watchHealth(rollout: Rollout, { ill, back }: RolloutHost, system: ObservedSystem): SystemStep | undefined {
   const { createdIndex, spec } = rollout;
   if (ill === true || back === true) return undefined;
   if (system.ill?.createdIndex !== createdIndex) return act({ type: 'watch', createdIndex, checks: spec.checks });
   return { type: 'report', rollout, report: { type: 'ill', message: system.ill.message.slice(0, 1024) } };
 }
 
-/** Whether a rollout may yet take the host back: it is not over, or the commit of its follow is not. */
-function needsWayBack(state: ClusterState, hostId: number): boolean {
+/** Whether a rollout may still roll the host back, because the rollout or the commit of its follow is not finished. */
+function mayRollBack(state: ClusterState, hostId: number): boolean {
   for (const rollout of state.table('rollout').all()) {
     if (hostOf(state, rollout, hostId)?.token === undefined) continue;
     if (!isFinished(rollout) || followOf(state, rollout) !== undefined) return true;
@@ -162,15 +169,15 @@ export function nextSystemStep(state: ClusterState, hostId: number, system: Obse
   const one = rollout === undefined ? undefined : hostOf(state, rollout, hostId);
   const found = system.change;
   const mayChange = one?.step === 'switching' || one?.step === 'keeping';
-  const change = rollout === undefined || one === undefined || !mayChange ? undefined : allowed(rollout, one);
+  const change = rollout === undefined || one === undefined || !mayChange ? undefined : allowedChange(rollout, one);
   if (found !== undefined && found.token !== change?.token) return cleanUp(found);
   if (system.turn !== undefined && system.turn.token !== change?.token) return act(leaveTurn(system.turn));
-  if (system.hasWayBack && !needsWayBack(state, hostId)) return act({ type: 'release' });
+  if (system.hasWayBack && !mayRollBack(state, hostId)) return act({ type: 'release' });
   if (rollout === undefined || one === undefined) return undefined;
-  if (change !== undefined) return goOn(state, rollout, one, change, system);
+  if (change !== undefined) return continueChange(state, rollout, one, change, system);
   if (one.step === 'building') return whileBuilding(state, rollout, one, system);
   const { from = system.running } = one;
   if (from !== system.running && awaitsTurn(rollout, one) && isUnattended(state, rollout))
     return { type: 'report', rollout, report: { type: 'drifted', from } };
-  return one.step === 'updated' ? stayWell(rollout, one, system) : undefined;
+  return one.step === 'updated' ? watchHealth(rollout, one, system) : undefined;
 }

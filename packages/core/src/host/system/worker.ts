@@ -15,9 +15,12 @@ import { nextSystemStep, type SystemStep } from './system-change.ts';
 const RETRY: BackoffLimits = [2_000, 60_000];
 /** A build for a follow is repeated until it works. One may take hours, or all the memory. */
 const REBUILD: BackoffLimits = [2_000, 600_000];
-/** There is one lane. */
+/** The only key of the back-off tables, because the worker runs one action at a time. */
 const LANE = 'system';
-/** Attempts to begin a change. Nothing has happened to the host until then, so a rollout need not wait for ever. */
+/**
+ * Maximum attempts to arm a change. The host is untouched until then, so it can give up and need not block the rollout
+ * for ever.
+ */
 const ARM_ATTEMPTS = 5;
 
 /** One action at a time. */
@@ -57,13 +60,13 @@ export class SystemWorker extends Worker<'system', SystemAction, WholeTurn> {
     if (this.#system === undefined) return;
     this.#endUnwanted(state);
     const step = nextSystemStep(state, this.host.id, this.#system);
-    if (step === undefined || !this.#isFree(step)) return;
+    if (step === undefined || !this.#mayTakeNow(step)) return;
     if (step.type === 'report') this.#report(step.rollout, step.report);
     else if (step.action.type !== 'activate' || !awaitsLease(state, this.host.id, lease))
       this.#perform(state, step, nowMs);
   }
 
-  /** Ends a build for a rollout that is over for this host. The next rollout would wait for it. */
+  /** Cancels a build for a rollout that is over for this host. The next rollout would otherwise wait for it. */
   #endUnwanted(state: ClusterState): void {
     for (const [token, action] of this.running) {
       if (action.type !== 'build' && action.type !== 'lock') continue;
@@ -71,8 +74,8 @@ export class SystemWorker extends Worker<'system', SystemAction, WholeTurn> {
     }
   }
 
-  /** Whether the step can be taken now. Going back does not wait for an activation or for checks. */
-  #isFree(step: SystemStep): boolean {
+  /** Whether the step can be taken now. A rollback does not wait for an activation or for checks. */
+  #mayTakeNow(step: SystemStep): boolean {
     const [running] = this.running.values();
     if (running === undefined || step.type === 'report') return true;
     const { type } = running;
@@ -95,7 +98,7 @@ export class SystemWorker extends Worker<'system', SystemAction, WholeTurn> {
     const { id: hostId } = this.host;
     const netboot = state.host(hostId)?.netboot;
     if (action.type === 'activate' && netboot !== undefined && netboot.trial?.token !== action.change.token) {
-      // Only now is there a guard that would take the host back.
+      // Ask for the trial boot only now, when the armed timer can roll the host back.
       this.host.offer('bootTrialAsk', { type: 'bootTrialAsk', hostId, token: action.change.token });
       return;
     }

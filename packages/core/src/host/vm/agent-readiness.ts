@@ -1,11 +1,12 @@
-/** When the guest agent shows readiness although the spec does not name it. */
+/** Decides when an answer of the guest agent counts as readiness, although the spec does not ask for that probe. */
 import { same } from '../../machine/state/difference.ts';
 import { DEFAULT_READINESS } from '../../model/vm/health.ts';
 import { bootOf, type VmSpec } from '../../model/vm/vm.ts';
 
 /**
- * Time in ms after the start from which an answer of the agent counts as ready; infinite if it never does. Many systems
- * have no login on the serial port. The login gets the first half of the time, because an agent starts before sshd.
+ * Returns the time in ms after the start from which an answer of the guest agent counts as ready; infinite if it never
+ * does. This is a fallback, since many systems have no login prompt on the serial port. The first half of the timeout
+ * waits only for that prompt, because the agent starts before sshd.
  */
 export function agentCountsAfterMs({ source, readiness, readyTimeoutSeconds }: VmSpec): number {
   const waitsForLogin = bootOf(source) !== undefined && same(readiness, DEFAULT_READINESS);

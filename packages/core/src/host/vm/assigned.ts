@@ -1,3 +1,7 @@
+/**
+ * Decides the next step for a VM that is assigned to this host, and adds its actions and reports to the reconciliation
+ * pass.
+ */
 import { firstFew } from '../../base/first-few.ts';
 import { inForce } from '../../machine/in-force.ts';
 import { same } from '../../machine/state/difference.ts';
@@ -9,7 +13,7 @@ import { stoppingFirst } from '../stop-order/rules.ts';
 import { volumeBlocker } from '../volumes/start-blocker.ts';
 import { withCdroms } from './cdroms.ts';
 import { confirmationOf } from './confirmations.ts';
-import { withLack } from './devices.ts';
+import { withMissingDevice } from './devices.ts';
 import { withKeys } from './keys.ts';
 import { withLateVolumes } from './late-volumes.ts';
 import { mayThaw, SEEN_FROZEN } from './lease-lost.ts';
@@ -40,7 +44,7 @@ const QUIET: ReadonlySet<DriverAction['type']> = new Set([
 
 /** With this many actions in progress, new VMs wait for their first build: even a queued build has files to poll. */
 export const ACTIONS_MAX = 256;
-/** The same for VMs from flakes, which would only queue for Nix. It is the highest `nix.max_builds`. */
+/** The same limit for VMs from flakes, which would only queue for Nix. It is the highest allowed `nix.max_builds`. */
 const FLAKE_ACTIONS_MAX = 64;
 
 /** Adds the next step of an assigned VM. The first case that applies decides. */
@@ -68,7 +72,8 @@ export function reconcileAssigned(pass: Pass, vm: Vm): void {
 
   const isFrozen = found?.frozen === true && !isNameTaken && found.managed?.epoch === assignment.epoch;
   if (isFrozen && input.lease.problem === null) {
-    // A frozen guest cannot shut down, so all work waits for the thaw. With a broken fencing watchdog, none would come.
+    // A frozen guest cannot shut down, so all work waits for the thaw. Not so with a broken fencing watchdog, which
+    // would never thaw it.
     reportStatus(pass, vm, SEEN_FROZEN);
   } else if (inProgress !== undefined) {
     reportProgress(pass, vm, inProgress, found);
@@ -119,14 +124,14 @@ function reportProgress(pass: Pass, vm: Vm, action: DriverAction, found: Observe
   if (uid === vm.uid && !QUIET.has(action.type)) reportStatus(pass, vm, seenWhile(vm, action, found, pass.input));
 }
 
-/** A released VM keeps running. The shell removes its marks, and then it counts as removed. */
+/** Reports a released VM as removed, once n3x's marks are gone from it. The VM itself keeps running. */
 function confirmRelease({ input, result }: Pass, vm: Vm, { epoch }: Assignment, found: ObservedVm | undefined): void {
   if (found?.managed !== undefined) return;
   result.removed.push({ type: 'vmRemoved', hostId: input.hostId, name: vm.name, uid: vm.uid, epoch });
 }
 
-/** The step, without a start that waits for the VM's predecessors, or a stop that waits for its successors. */
-function inOrder(pass: Pass, vm: Vm, found: ObservedVm | undefined, step: Step): Step {
+/** Applies the start order to a step: a start waits for the VM's predecessors, and a stop for its successors. */
+function withOrder(pass: Pass, vm: Vm, found: ObservedVm | undefined, step: Step): Step {
   const { input, result } = pass;
   const { action } = step;
   if (action?.type === 'start') {
@@ -158,7 +163,7 @@ function stopAndRemove(pass: Pass, vm: Vm, { epoch }: Assignment, found: Observe
     result.removed.push(move === undefined ? removal : { ...removal, moveIndex: move.index });
     return;
   }
-  const step = inOrder(pass, vm, found, due);
+  const step = withOrder(pass, vm, found, due);
   reportStatus(pass, vm, step.seen);
   // Only the VM's files record a kill, so they stay until the state has it.
   const isKillUnreported = found?.killed !== undefined && inForce(state, 6) && !same(found.killed, vm.status.killed);
@@ -166,7 +171,10 @@ function stopAndRemove(pass: Pass, vm: Vm, { epoch }: Assignment, found: Observe
   result.actions.push(step.action);
 }
 
-/** A stopped VM tells of a volume that is there but unusable, because nothing else would before its next start. */
+/**
+ * Adds to a stopped VM's status that a volume exists but is unusable. Nothing else would report that before the next
+ * start.
+ */
 function withUnreadable({ input: { state, hostId, volumes } }: Pass, vm: Vm, step: Step): Step {
   if (volumes.unreadable === undefined || step.seen.phase !== 'stopped' || step.seen.reason !== '') return step;
   const unreadable = vm.volumes?.filter(({ uid }) => volumes.unreadable?.includes(uid));
@@ -183,10 +191,10 @@ function convergeOnSpec(pass: Pass, vm: Vm, assignment: Assignment, found: Obser
   if (found?.runState === undefined) {
     step = withCdroms(input, vm, found, step);
     step = withLateVolumes(input, vm, found, step);
-    step = withLack(found, step);
+    step = withMissingDevice(found, step);
     step = withKeys(input, vm, found, step);
   }
-  step = inOrder(pass, vm, found, withUnreadable(pass, vm, step));
+  step = withOrder(pass, vm, found, withUnreadable(pass, vm, step));
   const inUse = found?.process === undefined ? portsInUse(state, vm, assignment, backoff) : undefined;
   if (inUse !== undefined) result.ports.push(inUse);
   const confirmation = (vm.fenceChange ?? vm.stoppedForRestore) && confirmationOf(input, vm, found);

@@ -1,4 +1,7 @@
-/** The attempts at each VM. Unlike other workers, it counts starts that succeed: a guest may end again immediately. */
+/**
+ * Tracks the attempts and back-offs of the actions on each VM. Unlike other workers' back-offs, it also counts
+ * successful starts, because a guest may exit again immediately.
+ */
 import { backoffDelay } from '../../base/backoff.ts';
 import type { Pin } from '../../model/vm/built.ts';
 import { CANCELLED, type DriverAction, type DriverOutcome, NO_LEASE, type ObservedVm } from '../../ports/driver.ts';
@@ -9,13 +12,13 @@ export const BACKOFF_RESET_MS = 60_000;
 
 /** The latest attempt at one kind of action on one VM. */
 export interface Attempt extends LaneAttempt {
-  /** Monotonic time at which the last one ended. */
+  /** Monotonic time at which the attempt ended. */
   readonly atMs: number;
   /** Monotonic time at which the started process was last seen running. */
   readonly seenUpMs?: number;
   /** Absent when it succeeded. */
   readonly failure?: ActionFailure;
-  /** The sources that it has looked up. The build itself is still to come. */
+  /** The sources that the attempt has looked up. The build itself is still to come. */
   readonly found?: readonly Pin[];
 }
 
@@ -23,18 +26,19 @@ export interface Attempt extends LaneAttempt {
 export interface BackoffView {
   /** The latest attempt of this kind for this purpose. */
   attempt(name: string, type: DriverAction['type'], purpose: string): Attempt | undefined;
-  /** Whether an action on the VM has ended since the driver last looked, so that its observation is outdated. */
+  /** Whether an action on the VM has ended since the driver's last observation, which is therefore outdated. */
   stale(name: string): boolean;
   /**
-   * Monotonic time since when every look found the guest of the current process unhealthy; undefined while it is
-   * healthy.
+   * Monotonic time since which every observation found the guest of the current process unhealthy; undefined while it
+   * is healthy.
    */
   unwellSinceMs(name: string): number | undefined;
 }
 
 /**
- * The purpose of an action. For a build it includes the generation and the epoch, for a start the generation and the
- * number of restarts. So a user who changes something or requests a restart does not have to wait.
+ * Returns the key under which attempts at an action are counted. For a build it includes the generation and the epoch,
+ * for a start the generation and the number of restarts. So a user who changes something or requests a restart skips
+ * the back-off.
  */
 export function purposeOf(action: DriverAction): string {
   switch (action.type) {
@@ -61,7 +65,7 @@ export function purposeOf(action: DriverAction): string {
   }
 }
 
-/** The memory of one host. `keep` limits it to the VMs on that host. */
+/** The back-offs of one host's VMs. Call `keep` to forget the VMs that have left the host. */
 export class Backoff implements BackoffView {
   readonly #stale = new Set<string>();
   readonly #attempts = new Map<string, Map<DriverAction['type'], Attempt>>();
@@ -94,11 +98,11 @@ export class Backoff implements BackoffView {
       return;
     }
     const before = this.attempt(name, action.type, purpose);
-    const stood = before?.seenUpMs !== undefined && before.seenUpMs - before.atMs >= BACKOFF_RESET_MS;
-    // A start that came too late for its host's lease is no attempt. The short pause is for a watchdog that lost its
-    // files.
+    const ranLongEnough = before?.seenUpMs !== undefined && before.seenUpMs - before.atMs >= BACKOFF_RESET_MS;
+    // A start that failed because the host had no lease does not count as an attempt. It still gets the shortest pause,
+    // in case the watchdog has lost its files.
     const isTooLate = !outcome.ok && outcome.reason === NO_LEASE;
-    const attempts = (before === undefined || stood ? 0 : before.attempts) + (isTooLate ? 0 : 1);
+    const attempts = (before === undefined || ranLongEnough ? 0 : before.attempts) + (isTooLate ? 0 : 1);
     const final = !outcome.ok && !outcome.retriable;
     const waitMs = backoffDelay(isTooLate ? 1 : attempts);
     byType.set(action.type, {
@@ -115,7 +119,7 @@ export class Backoff implements BackoffView {
     else this.#attempts.set(name, byType);
   }
 
-  /** Records that the driver has looked at the host. Call this for each observation. */
+  /** Records an observation of the driver. Call this for each one. */
   observed(vms: readonly ObservedVm[], nowMs: number): void {
     this.#stale.clear();
     const before = this.#unwell;

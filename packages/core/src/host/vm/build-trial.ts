@@ -25,14 +25,14 @@ const UNITS_MS = 150_000;
 
 const NOTHING: Judged = {};
 
-function isOpen(vm: Vm): boolean {
+function isOnTrial(vm: Vm): boolean {
   return vm.revision !== undefined && vm.revision.state !== 'ready';
 }
 
-/** The verdict, unless the log already has one. */
-export function judged(vm: Vm, outcome: TrialResult['outcome'], message: string): Judged {
+/** Returns the verdict as the `gate` field of a step. Empty if the log already has a verdict. */
+export function verdictField(vm: Vm, outcome: TrialResult['outcome'], message: string): Judged {
   // After a failure, the only possible news is that the build works after all.
-  if (!isOpen(vm) || (outcome === 'failed' && vm.revision?.state !== 'pending')) return NOTHING;
+  if (!isOnTrial(vm) || (outcome === 'failed' && vm.revision?.state !== 'pending')) return NOTHING;
   return { gate: { generation: vm.revision?.generation ?? 1, outcome, message: message.slice(0, 1024) } };
 }
 
@@ -46,7 +46,7 @@ export function runsBuild(vm: Vm, { managed, bootedRunner, currentRunner, lastSw
   return (lastSwitch?.generation ?? managed?.startedGeneration ?? 0) >= buildGeneration(vm);
 }
 
-/** Whether the installed build may be of a spec that a recovery has lost, with other disks. */
+/** Whether the installed build may belong to a spec that a recovery has lost. That spec may have had other disks. */
 export function hasLostBuild({ lostGeneration }: Vm, { managed }: ObservedVm): boolean {
   return lostGeneration !== undefined && (managed?.builtGeneration ?? 0) <= lostGeneration;
 }
@@ -55,26 +55,27 @@ export function hasLostBuild({ lostGeneration }: Vm, { managed }: ObservedVm): b
 export function judgeBuild(vm: Vm, attempt: Attempt | undefined): Judged {
   const failure = attempt?.failure;
   if (failure === undefined || failure.retriable) return NOTHING;
-  return judged(vm, 'failed', `${failure.reason}: ${failure.message}`);
+  return verdictField(vm, 'failed', `${failure.reason}: ${failure.message}`);
 }
 
 /** Gives up a build whose process does not start, or exits before its guest was ready. */
 export function judgeStart(vm: Vm, exit: LastExit | undefined, attempt: Attempt | undefined): Judged {
-  if (exit !== undefined) return judged(vm, 'failed', `its process ${exitText(exit)} before the guest was ready`);
+  if (exit !== undefined) return verdictField(vm, 'failed', `its process ${exitText(exit)} before the guest was ready`);
   const failure = attempt?.failure;
   if (failure === undefined || (failure.retriable && (attempt?.attempts ?? 0) < STARTS_MAX)) return NOTHING;
-  return judged(vm, 'failed', `${failure.reason}: ${failure.message}`);
+  return verdictField(vm, 'failed', `${failure.reason}: ${failure.message}`);
 }
 
 /** A guest proves its build if it gets ready in time, and has no newly failed unit. It has run for `upMs`. */
 export function judgeGuest(vm: Vm, { ready, units }: ObservedVm, seen: Seen, upMs: number): Judged {
-  if (!ready) return hasFailedToBoot(seen) ? judged(vm, 'failed', seen.message) : NOTHING;
-  // A restored build has proved itself before, and nothing better would follow it.
+  if (!ready) return hasFailedToBoot(seen) ? verdictField(vm, 'failed', seen.message) : NOTHING;
+  // A restored build skips the check of its units: it has proved itself before, and there is no better build to fall
+  // back to.
   const before = vm.revision?.restores === undefined ? vm.revision?.failedUnitsBefore : undefined;
-  if (units === undefined || before === undefined) return judged(vm, 'ready', '');
+  if (units === undefined || before === undefined) return verdictField(vm, 'ready', '');
   if (!units.isComplete && upMs < vm.spec.readyTimeoutSeconds * 1000 + UNITS_MS) return NOTHING;
   const fault = newlyFailedText(units.failed, before);
-  return judged(vm, fault === undefined ? 'ready' : 'failed', fault ?? '');
+  return verdictField(vm, fault === undefined ? 'ready' : 'failed', fault ?? '');
 }
 
 /** Names the units that have failed since `before`. Undefined if there are none. */

@@ -1,4 +1,7 @@
-/** The steps of a host that the log waits for, apart from the status of a VM. */
+/**
+ * Produces the confirmations that the log awaits from a host, apart from a VM's status: a changed fence, or a stop for
+ * a restore.
+ */
 import type { LeaseState } from '../../lease/host-lease.ts';
 import type { Command } from '../../machine/command.ts';
 import { isChangingPlace } from '../../machine/pending/fence.ts';
@@ -8,7 +11,7 @@ import { notStoppedRefusal } from '../../machine/volume/quiet.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 
-/** A host's word that it has done such a step. */
+/** The command with which a host confirms such a step. */
 export type Confirmation = Extract<Command, { type: 'vmFenceConfirmed' | 'vmStoppedForRestore' }>;
 
 interface Turn {
@@ -17,14 +20,20 @@ interface Turn {
   readonly lease: LeaseState;
 }
 
-/** A lease that holds after the guest was listed proves that the watchdog will still fire for it. */
+/**
+ * Whether the fence change at `index` has taken effect. A VM that awaits its fence also needs a lease: one that is
+ * still valid after the watchdog has listed the guest proves that the watchdog will fire for it.
+ */
 function hasChangedFence({ lease }: Turn, vm: Vm, found: ObservedVm | undefined, index: number): boolean {
   const isListed = found?.process === undefined || (found.fenceIndex === index && found.frozen !== true);
   const hasLease = lease.nowMs < lease.untilMs && lease.isShutDown !== true;
   return isListed && (hasLease || !awaitsFence(vm)) && !isChangingPlace(vm);
 }
 
-/** For a VM without an action in progress. So no process can appear that was started under an earlier rule. */
+/**
+ * Returns the confirmation that is due for a VM, if any. Call it only for a VM without an action in progress, so that
+ * no process can appear that was started under the earlier rule.
+ */
 export function confirmationOf(turn: Turn, vm: Vm, found: ObservedVm | undefined): Confirmation | undefined {
   const { name, uid, fenceChange, stoppedForRestore } = vm;
   const { state, hostId } = turn;

@@ -1,15 +1,21 @@
-/** What a host does about the places with data of its VMs. Pure. */
+/**
+ * A host's rules for the data places of its VMs. Pure. A "place" is a disk image, share or device in which a guest's
+ * own Nix configuration keeps data.
+ */
 
 import { pastedWord } from '../../base/shell-word.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
-import { type DataPlace, isInside, isSamePlace } from '../../model/volume/data-place.ts';
+import { type DataPlace, isInVmDirectory, isSamePlace } from '../../model/volume/data-place.ts';
 import { dataPlaceText } from '../../model/volume/data-place-text.ts';
 import { canServe, nextPlaceOf, successorOf } from '../../model/volume/renamed-places.ts';
 import { declaredVolumes, keepingOf, placeTypeOf, serves } from '../../model/volume/vm-data.ts';
 import type { AttachedVolume } from '../../model/volume/volume.ts';
 import type { DriverVm, ObservedVm } from '../../ports/driver.ts';
 
-/** Whether the log has all places of the installed build. Until then, it could move the VM away from new data. */
+/**
+ * Whether the log has all places of the installed build. Until it has, the cluster could move the VM away from new
+ * data.
+ */
 export function placesAreKnown(vm: Vm, { evaluated }: ObservedVm): boolean {
   const { dataPlaces } = vm;
   const places = evaluated?.places;
@@ -19,8 +25,9 @@ export function placesAreKnown(vm: Vm, { evaluated }: ObservedVm): boolean {
 }
 
 /**
- * What the next build must do with the declared volumes. A rollback may return to a build from before a volume. Only an
- * update must keep their paths, because a new path may be meant to give an empty disk.
+ * Returns the declared volumes and paths that the next build must still have. A rollback needs none, because it may
+ * return to a build from before a volume existed. Only an update must keep the paths, because otherwise a new path may
+ * be meant to give an empty disk.
  */
 export function neededVolumes(vm: Vm): Pick<DriverVm, 'neededVolumes' | 'neededPaths' | 'detachedPaths'> {
   const { dataPlaces, revision, detachedPaths } = vm;
@@ -32,6 +39,7 @@ export function neededVolumes(vm: Vm): Pick<DriverVm, 'neededVolumes' | 'neededP
   return { ...detached, neededVolumes: used.map(({ name }) => name), neededPaths };
 }
 
+/** Returns why a build with these places would drop the data of this volume, if it would. */
 function volumeProblem(vm: DriverVm, volume: AttachedVolume, places: readonly DataPlace[]): string | undefined {
   const { name, declared, fsType, uid } = volume;
   if (declared === undefined || places.some((place) => serves(volume, place))) return undefined;
@@ -53,10 +61,10 @@ export function droppedVolumeProblem(vm: DriverVm, places: readonly DataPlace[] 
   return vm.volumes?.flatMap((volume) => volumeProblem(vm, volume, places) ?? [])[0];
 }
 
-/** The paths in a VM's directory that its removal deletes. The driver sets all other data aside. */
+/** Returns the paths in a VM's directory that its removal deletes. The driver moves all other data aside. */
 export function discardedPaths(vm: Vm): string[] {
   const isGivenUp = (place: DataPlace) =>
     vm.spec.disposable === true && !vm.deleting && place.readOnly !== true && keepingOf(vm, place) === 'host';
   const places = (vm.dataPlaces ?? []).filter((place) => place.obstacle === 'scratch' || isGivenUp(place));
-  return places.filter(isInside).map(({ path }) => path);
+  return places.filter(isInVmDirectory).map(({ path }) => path);
 }

@@ -1,4 +1,4 @@
-/** Gives a VM its devices at its start, and tells the cluster when a former holder has let go of one. */
+/** Gives a VM its devices at its start, and tells the cluster when a former holder has released one. */
 import type { DeviceCommand } from '../../machine/device/commands.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { FormerClaim } from '../../model/device/device.ts';
@@ -17,7 +17,10 @@ interface Turn {
   readonly backoff: Pick<BackoffView, 'stale'>;
 }
 
-/** Why the VM must not start yet. One apply can take a device from a VM and give it to the next. */
+/**
+ * Blocks the start while a former holder still uses one of the VM's devices. One apply can take a device from a VM and
+ * give it to another.
+ */
 export function deviceBlocker(state: ClusterState, vm: Vm, hostId: number): StartBlocker | undefined {
   for (const name of claimedDevices(vm.spec)) {
     const former = state
@@ -30,7 +33,7 @@ export function deviceBlocker(state: ClusterState, vm: Vm, hostId: number): Star
   return undefined;
 }
 
-/** A start gets the mappings of this host. */
+/** Adds this host's device mappings to a start action. */
 export function withDevices({ state, hostId }: Turn, action: DriverAction): DriverAction {
   if (action.type !== 'start') return action;
   const devices = usedDevices(action.vm.spec).flatMap((name) => {
@@ -40,23 +43,30 @@ export function withDevices({ state, hostId }: Turn, action: DriverAction): Driv
   return devices.length === 0 ? action : { ...action, devices };
 }
 
-/** Says what a running VM has lost. It stays healthy, because it may still serve, and no restart brings a stick back. */
-export function withLack(found: ObservedVm | undefined, step: Step): Step {
+/**
+ * Adds a device that a running VM has lost to its status. The VM stays healthy, because it may still serve, and no
+ * restart brings back an unplugged device.
+ */
+export function withMissingDevice(found: ObservedVm | undefined, step: Step): Step {
   if (found?.lacks === undefined || step.seen.phase !== 'running' || step.seen.reason !== '') return step;
   return { ...step, seen: { phase: 'running', reason: DEVICE_MISSING, message: found.lacks } };
 }
 
+/** Whether the former holder no longer uses the device, and no rollback will need it. */
 function hasLetGo({ state, hostId, observed, inFlight, backoff }: Turn, name: string, claim: FormerClaim): boolean {
   if (inFlight.has(claim.vm) || backoff.stale(claim.vm)) return false;
   const found = observed.find(({ managed }) => managed?.uid === claim.uid);
   if (found?.process !== undefined && (found.managed?.startedGeneration ?? 0) <= claim.generation) return false;
-  // An update that fails goes back to the build with the device.
+  // A failed update rolls back to the build with the device.
   const vm = state.vm(claim.vm);
   const mayGoBack = vm?.assignment?.hostId === hostId && vm.power === 'running' && vm.revision?.state === 'pending';
   return !mayGoBack || state.load(hostId).deviceUser(name) !== undefined;
 }
 
-/** The former claims on this host that no process needs. */
+/**
+ * Returns the commands that release this host's former claims, once no process needs them. A former claim reserves a
+ * device that was taken from a VM whose process may still use it.
+ */
 export function deviceReleases(turn: Turn): DeviceCommand<'deviceRelease'>[] {
   const { state, hostId } = turn;
   const releases: DeviceCommand<'deviceRelease'>[] = [];

@@ -8,7 +8,7 @@ import { requestedGeneration, type Vm } from '../../model/vm/vm.ts';
 import type { LastExit, ObservedVm } from '../../ports/driver.ts';
 import { BACKOFF_RESET_MS } from './backoff.ts';
 
-/** How far, in ms, the clock of a look may be behind a time noted by the driver. */
+/** How far, in ms, the time of an observation may lag behind a time that the driver has recorded. */
 const LOOK_LAG_MS = 10_000;
 
 /** The decision about a process that has ended. */
@@ -45,7 +45,7 @@ export function recentRestarts(observed: ObservedVm, { windowSeconds }: Restart,
   ).length;
 }
 
-function span(seconds: number): string {
+function durationText(seconds: number): string {
   if (seconds % 3600 === 0) return `${seconds / 3600} h`;
   return seconds % 60 === 0 ? `${seconds / 60} min` : `${seconds} s`;
 }
@@ -65,10 +65,10 @@ export function afterEnd(vm: Vm, observed: ObservedVm, exit: LastExit): AfterEnd
   const count = recentRestarts(observed, restart, exit.atMs);
   if (count >= maxRestarts) {
     const times = maxRestarts === 1 ? 'once' : `${maxRestarts} times`;
-    const message = `restarted ${times} within ${span(windowSeconds)}, and the process ${exitText(exit)} again; n3x has given up: see \`n3xctl vm logs ${vm.name}\`, then run \`n3xctl vm start ${vm.name}\``;
+    const message = `restarted ${times} within ${durationText(windowSeconds)}, and the process ${exitText(exit)} again; n3x has given up: see \`n3xctl vm logs ${vm.name}\`, then run \`n3xctl vm start ${vm.name}\``;
     return { type: 'halt', phase: 'failed', reason: 'GaveUp', message };
   }
   const last = observed.managed?.again?.at(-1);
-  const stood = last === undefined || exit.atMs - last >= BACKOFF_RESET_MS;
-  return { type: 'again', notBeforeMs: stood ? exit.atMs : last + backoffDelay(count + 1), count: count + 1 };
+  const ranLongEnough = last === undefined || exit.atMs - last >= BACKOFF_RESET_MS;
+  return { type: 'again', notBeforeMs: ranLongEnough ? exit.atMs : last + backoffDelay(count + 1), count: count + 1 };
 }

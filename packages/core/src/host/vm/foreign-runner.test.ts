@@ -1,5 +1,5 @@
 import t from 'tap';
-import { staysPut } from '../../machine/move/moving.ts';
+import { whyMustStay } from '../../machine/move/moving.ts';
 import { vmWarnings } from '../../machine/warning/warnings.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import { Host } from './model-host.test-data.ts';
@@ -49,7 +49,7 @@ t.test('it is a warning, and stops even a VM without data from moving', async (t
     ['ForeignRunner'],
   );
   for (const cause of ['migrate', 'drain', 'rebalance'] as const)
-    t.match(staysPut(state, host.vm(), cause)?.message, /vm update web --rebuild/);
+    t.match(whyMustStay(state, host.vm(), cause)?.message, /vm update web --rebuild/);
 });
 
 t.test('an event tells when the VM has lost it with its directory', async (t) => {

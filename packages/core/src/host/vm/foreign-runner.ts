@@ -9,7 +9,7 @@ export function foreignRunnerOf(vm: Vm, own: ObservedVm | undefined): string | u
   if (own === undefined) return undefined;
   const { currentRunner, bootedRunner, built, managed } = own;
   const known = vm.status.foreignRunner;
-  // Its process counts until it ends, unless n3x has built the same runner since.
+  // A running foreign runner counts until its process ends, unless n3x has built the same runner since.
   if (known !== undefined && known === bootedRunner && known !== built?.runner) return known;
   // The driver reports `built` only if that has produced `current`.
   if (built !== undefined || currentRunner === undefined) return undefined;
@@ -24,7 +24,7 @@ function expectedRunner(vm: Vm): string | undefined {
   return wantedBuild(vm)?.runner ?? restored ?? vm.status.built?.runner;
 }
 
-/** An evaluation without its knowledge of where the guest keeps data. Another runner may have more such places. */
+/** Strips from an evaluation where the guest keeps data, because a foreign runner may keep data elsewhere too. */
 export function withUnknownData({ vcpu, memoryMib, taps, guest }: Evaluated): Evaluated {
   return { vcpu, memoryMib, ...(taps && { taps }), ...(guest && { guest }) };
 }

@@ -1,4 +1,4 @@
-/** Gives each start its CPU, and blocks it while the host cannot. */
+/** Chooses the guest's CPU for each start, and blocks the start while the host cannot provide that CPU. */
 
 import { inForce } from '../../machine/in-force.ts';
 import { bootStateOn } from '../../machine/move/boot-state.ts';
@@ -17,14 +17,14 @@ import type { StartBlocker } from '../volumes/start-blocker.ts';
 export interface CpuHost {
   readonly state: ClusterState;
   readonly hostId: number;
-  /** What it knows of itself. After a reboot, the log may still have the facts from before. */
+  /** The facts that the host has found locally. After a reboot, the log may still have the facts from before. */
   readonly facts?: HostFacts | undefined;
 }
 
 function processorOf({ state, hostId, facts }: CpuHost): Processor | undefined {
   const own = (facts ?? state.host(hostId)?.facts)?.processor;
   if (own === undefined || inForce(state, 7)) return own;
-  // An older build must be able to repeat the CPU.
+  // Before format 7, use only the fields that an older n3xd knows, so that it can reproduce the guest's CPU.
   return { id: own.id, models: own.models, flags: own.flags };
 }
 
@@ -40,22 +40,28 @@ export function cpuBlocker(host: CpuHost, { spec }: Vm): StartBlocker | undefine
   );
 }
 
-/** A receiver hides what its host has beyond the guest's CPU. The guest gains what it cannot hide. */
-function received(booted: BootState, { spec }: Vm, here: Processor): BootState {
+/**
+ * Returns the boot state of a guest that migrates live to this host. The receiving QEMU hides this host's extra CPU
+ * features, and those that it may not know by name are added to the guest's.
+ */
+function receivedBootState(booted: BootState, { spec }: Vm, here: Processor): BootState {
   const gained = surplusOf(booted, here).filter((flag) => !isNameable(flag, spec));
   if (gained.length === 0) return booted;
   return { ...booted, features: CPU_FEATURES.pack([...CPU_FEATURES.unpack(booted.features), ...gained]) };
 }
 
-/** The action, with the guest's CPU if it is a start. A receiver's start already says what the guest has booted on. */
+/**
+ * Adds the guest's CPU to a start action. The start of a live migration's receiver already has the state that the guest
+ * booted with.
+ */
 export function withCpu(host: CpuHost, vm: Vm, action: DriverAction): DriverAction {
   const here = processorOf(host);
   if (action.type !== 'start' || here === undefined) return action;
-  const booted = action.bootState ? received(action.bootState, vm, here) : bootStateOn(host.state, vm, here);
+  const booted = action.bootState ? receivedBootState(action.bootState, vm, here) : bootStateOn(host.state, vm, here);
   return { ...action, cpu: { booted, here }, ...(isMovable(host.state, vm) && { bootState: booted }) };
 }
 
-/** What to report of a running guest. Without a record, it has this host's features. */
+/** Returns the boot state to report for a running guest. If it records no CPU, this host's features are added. */
 export function reportedBootState(host: CpuHost, booted: BootState): BootState {
   if (booted.processor === EMULATED || (booted.cpu ?? booted.features) !== undefined) return booted;
   const { features, kernelFlags } = processorOf(host) ?? {};

@@ -1,3 +1,4 @@
+/** Decides the steps of a move's target host for a VM that is moving to it. */
 import { moveSnapshotStep } from '../../machine/snapshot/before-move.ts';
 import { type Move, moveOf } from '../../model/move/move.ts';
 import type { Vm } from '../../model/vm/vm.ts';

@@ -1,4 +1,6 @@
-/** Gives a running guest its changed keys through its agent, or says that it still has the earlier ones. */
+/**
+ * Gives a running guest its changed ssh keys through the guest agent, or reports that it still has the earlier keys.
+ */
 import { CHANGING_KEYS, KEYS_PENDING, setsKeysAtBoot, wantedKeys } from '../../model/vm/guest-keys.ts';
 import { requestedGeneration, type Vm } from '../../model/vm/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
@@ -21,7 +23,10 @@ function hasBootedSince(
   return managed.restarts > restarts || requestedGeneration(vm) >= generation ? true : undefined;
 }
 
-/** The step of a VM, with what its keys need. Each process is asked: its disk may be older, and its cloud-init off. */
+/**
+ * Adds the action and the status for changed ssh keys to a VM's step. Every new process gets the action, because its
+ * disk may be older and its cloud-init disabled.
+ */
 export function withKeys({ backoff, nowMs }: Turn, vm: Vm, found: ObservedVm | undefined, step: Step): Step {
   if (vm.keyChange === undefined || found?.process === undefined || !setsKeysAtBoot(vm.spec)) return step;
   if (step.action !== undefined || found.frozen || !['running', 'unhealthy'].includes(step.seen.phase)) return step;
@@ -32,7 +37,8 @@ export function withKeys({ backoff, nowMs }: Turn, vm: Vm, found: ObservedVm | u
   const isDue = nowMs >= (backoff.attempt(vm.name, 'keys', purposeOf(action))?.notBeforeMs ?? nowMs);
   const next = isDue && (keysState === undefined || keysState === 'failed') ? { ...step, action } : step;
   const hasBooted = hasBootedSince(vm, vm.keyChange, found);
-  // The seed of its boot had these keys. Other trouble matters more.
+  // If the guest has booted since the change, its cloud-init seed had these keys. Any other reason in the status
+  // matters more.
   if (hasBooted || step.seen.reason !== '') return next;
   if (keysState === undefined || keysState === 'asked')
     return { ...next, seen: { ...step.seen, reason: CHANGING_KEYS, message: 'gives the guest its ssh keys' } };

@@ -1,4 +1,7 @@
-/** Gives a running guest the volumes that were created after its start, or says that it needs a restart for them. */
+/**
+ * Plugs volumes that were created after a VM's start ("late" volumes) into its running guest, or reports that they need
+ * a restart.
+ */
 
 import type { ClusterState } from '../../machine/state/state.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
@@ -18,22 +21,25 @@ interface Turn {
   readonly nowMs: number;
 }
 
-/** The step of a VM, with what its new volumes need. A new daemon repeats the action, which then finds nothing to do. */
+/**
+ * Adds the action and the status for late volumes to a VM's step. A restarted daemon repeats the action, which then
+ * finds nothing to do.
+ */
 export function withLateVolumes(turn: Turn, vm: Vm, found: ObservedVm | undefined, step: Step): Step {
   const uids = lateVolumes(vm, found?.bootedRunner);
   const { source } = vm.spec;
   if (uids.length === 0 || source.kind !== 'inline' || found?.process === undefined || found.frozen) return step;
-  // A guest that boots may miss the disk.
+  // A guest that is still booting may miss the disk.
   if (step.action !== undefined || (step.seen.phase !== 'running' && step.seen.phase !== 'unhealthy')) return step;
   const { state, hostId, backoff, nowMs } = turn;
-  const saying = (reason: string, message: string, phase = step.seen.phase): Step =>
+  const withReason = (reason: string, message: string, phase = step.seen.phase): Step =>
     step.seen.reason === '' ? { ...step, seen: { phase, reason, message } } : step;
   const late = vmVolumes(vm).filter(({ uid }) => uids.includes(uid));
   if (late.some(({ created }) => !created)) {
     const blocker =
       imageBlocker(state, vm, hostId) ?? volumeBlocker(state, { ...vm, volumes: late }, hostId, turn.volumes);
-    if (blocker?.phase !== 'failed') return saying(ADDING_VOLUME, blocker?.message ?? '');
-    return saying(
+    if (blocker?.phase !== 'failed') return withReason(ADDING_VOLUME, blocker?.message ?? '');
+    return withReason(
       VOLUME_FAILED,
       `runs, but gets no snapshots or backups until its new volume exists: ${blocker.message}`,
       'unhealthy',
@@ -41,15 +47,15 @@ export function withLateVolumes(turn: Turn, vm: Vm, found: ObservedVm | undefine
   }
   const waiting = late.filter(({ name }) => plugProblem(source, name) !== undefined).map(({ name }) => name);
   const rest =
-    waiting.length === 0 ? step : saying(RESTART_NEEDED, `gets its volume ${waiting.join(', ')} at its next start`);
+    waiting.length === 0 ? step : withReason(RESTART_NEEDED, `gets its volume ${waiting.join(', ')} at its next start`);
   const { name, uid, epoch, volumes: all = [] } = driverVm(vm, vm.assignment?.epoch ?? 0);
-  // The action would link the image that such a volume is leaving.
-  const resting = late.flatMap((one) => (one.poolMove === undefined ? one.uid : []));
-  const volumes = all.filter((one) => resting.includes(one.uid) && !waiting.includes(one.name));
+  // Skip volumes that are moving to another pool: the action would link the image that they are leaving.
+  const notMoving = late.flatMap((one) => (one.poolMove === undefined ? one.uid : []));
+  const volumes = all.filter((one) => notMoving.includes(one.uid) && !waiting.includes(one.name));
   if (volumes.length === 0) return rest;
   const action: DriverAction = { type: 'plug', name, uid, epoch, source, volumes };
   const attempt = backoff.attempt(name, 'plug', purposeOf(action));
-  if (attempt === undefined) return { ...saying(ADDING_VOLUME, 'gives the guest its new disk'), action };
+  if (attempt === undefined) return { ...withReason(ADDING_VOLUME, 'gives the guest its new disk'), action };
   if (attempt.failure === undefined) return rest;
-  return { ...saying(VOLUME_FAILED, attempt.failure.message), ...(nowMs >= attempt.notBeforeMs && { action }) };
+  return { ...withReason(VOLUME_FAILED, attempt.failure.message), ...(nowMs >= attempt.notBeforeMs && { action }) };
 }

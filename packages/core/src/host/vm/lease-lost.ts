@@ -1,6 +1,7 @@
 /**
- * VMs of a host without a lease. A VM that the fencing watchdog has frozen goes on when its host has a lease again, unless
- * the log has given it away. If the watchdog ended a VM, no restart policy counts that, and the VM starts again.
+ * The rules for VMs whose host has lost its lease. A VM that the fencing watchdog has frozen resumes when its host has
+ * a lease again, unless the log has assigned it elsewhere. If the watchdog killed a VM, no restart policy counts that,
+ * and the VM starts again.
  */
 
 import type { LeaseState } from '../../lease/host-lease.ts';
@@ -20,8 +21,8 @@ const LOST: Seen = {
 
 const SHUT_DOWN: Seen = { phase: 'starting', reason: 'HostShutDown', message: 'it has shut down with its host' };
 
-/** Why a VM that is built must not start yet; undefined if its host's lease allows it. */
-export function unleased(
+/** Returns the status of a built VM that must wait for its host's lease; undefined if it may start. */
+export function leaseBlocker(
   vm: Vm,
   { leaseLost }: ObservedVm,
   { nowMs, untilMs, problem, isShutDown }: LeaseState,
@@ -35,7 +36,7 @@ export function unleased(
       message: `its host's fencing watchdog cannot be armed: ${problem}`,
     };
   }
-  // The cluster still has the pid of the ended process. It gets the reason before a new process starts.
+  // The cluster still has the pid of the ended process. Report the reason before a new process starts.
   const isUnreported = vm.status.pid !== undefined;
   if (leaseLost === true && (waits || isUnreported)) return LOST;
   if (!waits) return undefined;
@@ -50,15 +51,15 @@ export const SEEN_FROZEN: Seen = {
 };
 
 /**
- * Whether the process may be thawed. A lease counts only with a state that has everything that was given away before it. So
- * no other host can have had a VM that is still assigned here under the epoch of its process.
+ * Whether the process may be thawed. A lease counts only once the state has every reassignment that came before it. So
+ * if the VM is still assigned here under the epoch of its process, no other host can have run it.
  */
 export function mayThaw(vm: Vm, { frozen, managed }: ObservedVm, { nowMs, untilMs }: LeaseState): boolean {
   return frozen === true && managed?.uid === vm.uid && managed.epoch === vm.assignment?.epoch && nowMs < untilMs;
 }
 
-/** Rules that a host which has just returned meets soon. */
-const PASSING: ReadonlySet<string> = new Set(['unreachable', 'restarting', 'fence']);
+/** Placement rules that a host which has just returned fails only temporarily. */
+const TEMPORARY_RULES: ReadonlySet<string> = new Set(['unreachable', 'restarting', 'fence']);
 
 /** Whether a VM without a host may come back to its process here, because no other host has taken it. */
 export function mayReturn(state: ClusterState, hostId: number, { name, managed }: ObservedVm): boolean {
@@ -66,5 +67,5 @@ export function mayReturn(state: ClusterState, hostId: number, { name, managed }
   const host = state.host(hostId);
   if (vm === undefined || vm.uid !== managed?.uid || host === undefined) return false;
   if (formerEpoch(vm, hostId) !== managed.epoch) return false;
-  return misfitsOfReturn(vm, host, state.indexes).every(({ rule }) => PASSING.has(rule));
+  return misfitsOfReturn(vm, host, state.indexes).every(({ rule }) => TEMPORARY_RULES.has(rule));
 }

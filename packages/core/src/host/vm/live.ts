@@ -1,6 +1,9 @@
 /**
- * The rules of both hosts in a live migration. A guest that may be paused goes on only where the applied state assigns it, and
- * only after the stream has ended there. A host that loses patience asks the log to end the move, and waits.
+ * The rules of both hosts in a live migration. A guest that may be paused resumes only on the host that the applied
+ * state assigns it to, and only after the stream has ended there. After a timeout, a host asks the log to end the move,
+ * and waits.
+ *
+ * The "receiver" is the QEMU process on the target. The "hand-over" is the log entry that assigns the VM to the target.
  */
 
 import type { MoveCommand } from '../../machine/move/commands.ts';
@@ -28,7 +31,7 @@ import { secretBlocker } from './secret-blocker.ts';
 import type { Seen } from './seen.ts';
 import { type Clocks, driverVm } from './want.ts';
 
-/** Time in ms that a source waits for the hand-over after it has let go. */
+/** Time in ms that the source waits for the hand-over after it has sent everything. */
 const HAND_OVER_MS = 5_000;
 
 /** A host's report about a live migration. */
@@ -50,22 +53,25 @@ interface Turn extends Clocks {
   readonly networks: ReadonlyMap<string, ObservedNetwork>;
 }
 
-function about({ hostId }: Turn, { name, uid }: Vm, index: number) {
+function reportFields({ hostId }: Turn, { name, uid }: Vm, index: number) {
   return { hostId, name, uid, index };
 }
 
 function failed(turn: Turn, vm: Vm, { index }: Move, why: string): LiveStep {
   const failure = `on ${turn.state.host(turn.hostId)?.name}, ${why}`.slice(0, 256);
-  return { report: { type: 'vmMoveStreaming', ...about(turn, vm, index), failure } };
+  return { report: { type: 'vmMoveStreaming', ...reportFields(turn, vm, index), failure } };
 }
 
-/** Each side gets one attempt. */
-function once(turn: Turn, vm: Vm, move: Move, action: DriverAction): LiveStep {
+/** Returns the action if it has not been tried yet, and otherwise a failure report. Each side gets one attempt. */
+function tryOnce(turn: Turn, vm: Vm, move: Move, action: DriverAction): LiveStep {
   const attempt = turn.backoff.attempt(vm.name, action.type, purposeOf(action));
   return attempt === undefined ? { action } : failed(turn, vm, move, attempt.failure?.message ?? 'it did not begin');
 }
 
-/** The source never starts the VM during the stream, because the target may be about to get it. */
+/**
+ * Returns the source's step during the stream. The source never starts the VM then, because the target may be about to
+ * get it.
+ */
 function sourceStep(turn: Turn, vm: Vm, move: Move, found: ObservedVm | undefined): LiveStep {
   const transfer = found?.transfer?.move === move.index ? found.transfer : undefined;
   if (transfer?.phase === 'letGo') {
@@ -77,7 +83,7 @@ function sourceStep(turn: Turn, vm: Vm, move: Move, found: ObservedVm | undefine
   if (transfer === undefined) {
     const { name, uid, volumes = [] } = driverVm(vm, move.index);
     const { index, targetId = 0, live } = move;
-    return once(turn, vm, move, {
+    return tryOnce(turn, vm, move, {
       type: 'send',
       name,
       uid,
@@ -90,10 +96,13 @@ function sourceStep(turn: Turn, vm: Vm, move: Move, found: ObservedVm | undefine
   const { phase, progress, problem = '' } = transfer;
   if (phase === 'broken') return failed(turn, vm, move, problem);
   if (progress === undefined || same(progress, move.live?.progress)) return {};
-  return { report: { type: 'vmMoveStreaming', ...about(turn, vm, move.index), progress } };
+  return { report: { type: 'vmMoveStreaming', ...reportFields(turn, vm, move.index), progress } };
 }
 
-/** Undefined if that has failed, and the VM must stop anyway. */
+/**
+ * Returns the step that resumes a guest which a live migration may have left paused. Undefined if an attempt has failed
+ * and the VM must stop anyway.
+ */
 function resumeStep({ backoff, nowMs }: Turn, vm: Vm, move: number): LiveStep | undefined {
   const { name, uid, volumes = [] } = driverVm(vm, move);
   const action: DriverAction = {
@@ -126,7 +135,7 @@ export function liveStep(turn: Turn, vm: Vm, found: ObservedVm | undefined): Liv
   if (stream !== undefined) return sourceStep(turn, vm, stream, found);
   if (!isArriving(vm)) return undefined;
   const pause = transfer?.pauseMs === undefined ? {} : { pauseMs: transfer.pauseMs };
-  return { report: { type: 'vmArrived', ...about(turn, vm, epoch), ...(transfer ? pause : { isLost: true }) } };
+  return { report: { type: 'vmArrived', ...reportFields(turn, vm, epoch), ...(transfer ? pause : { isLost: true }) } };
 }
 
 /** Why the target of a live migration is not ready for the stream; undefined when it is. */
@@ -146,7 +155,7 @@ function receiverStart(turn: Turn, vm: Vm, move: Move): LiveStep {
   const { bootState } = vm.status;
   if (bootState === undefined)
     return failed(turn, vm, move, 'the virtual hardware that it booted with was not recorded');
-  // The removal of an old image would take the new copy with it.
+  // Wait for actions on the volumes: the removal of an old image would delete the new copy too.
   if (vmVolumes(vm).some(({ uid }) => volumes.isBusy?.(uid))) return {};
   if (!hasOpenedMirrors(state, vm, hostId, turn.mirrors)) return {};
   const copied = vmVolumes(vm).filter(({ mirror }) => mirror === undefined);
@@ -162,7 +171,7 @@ function receiverStart(turn: Turn, vm: Vm, move: Move): LiveStep {
     bootState,
     incoming,
   };
-  return once(
+  return tryOnce(
     turn,
     vm,
     move,
@@ -179,7 +188,7 @@ export function targetStep(turn: Turn, vm: Vm, move: Move, found: ObservedVm | u
   if (transfer?.move !== move.index) return receiverStart(turn, vm, move);
   if (transfer.phase === 'copying' && process !== undefined) return {};
   if (transfer.phase === 'whole' && process !== undefined) {
-    return { report: { type: 'vmHandedOver', ...about(turn, vm, move.index), pid: process.pid } };
+    return { report: { type: 'vmHandedOver', ...reportFields(turn, vm, move.index), pid: process.pid } };
   }
   return failed(turn, vm, move, transfer.problem ?? 'its QEMU has ended');
 }

@@ -1,6 +1,6 @@
 /** The leader looks up the sources that confined hosts have asked for. */
 
-import { openNeeds } from '../../machine/cluster/lookups.ts';
+import { unpinnedNeeds } from '../../machine/cluster/lookups.ts';
 import { fixedPins } from '../../machine/cluster/sources.ts';
 import { same } from '../../machine/state/difference.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
@@ -16,8 +16,8 @@ import { driverVm } from './want.ts';
 
 /** Maximum number of lookups in progress. One repository that hangs must not stop the others. */
 const LOOKUPS_MAX = 4;
-/** Time in ms after which a VM goes on without an answer. The leader's disk may hang. */
-const PATIENCE_MS = 600_000;
+/** Time in ms after which a VM continues without the result of a lookup. The leader's disk may hang. */
+const LOOKUP_TIMEOUT_MS = 600_000;
 
 /** The action of a lookup. */
 export type Lookup = Extract<DriverAction, { type: 'build' }> & { readonly needs: readonly Need[] };
@@ -48,13 +48,19 @@ export class Lookups {
   /** One lookup serves all VMs that waited for the same sources when it began. */
   readonly #served = new WeakMap<Lookup, string[]>();
 
-  /** After a failure, the confined host tries for itself. Its error then reaches the user. */
+  /**
+   * Records the result of a lookup. A failure counts as an empty result: the confined host then tries itself, and its
+   * error reaches the user.
+   */
   ended(lookup: Lookup, outcome: DriverOutcome): void {
     if (!outcome.ok && outcome.reason === CANCELLED) return;
     for (const key of this.#served.get(lookup) ?? []) this.#found.set(key, (outcome.ok && outcome.found) || []);
   }
 
-  /** `configured`: the references of this host, if it leads. */
+  /**
+   * Returns the lookups to start and cancel, and the answers to propose. `configured` has this host's source
+   * references, and is undefined unless it leads.
+   */
   plan(state: ClusterState, configured: SourceRefs | undefined, running: readonly Lookup[], nowMs: number): LookupWork {
     const names = configured === undefined ? [] : [...state.indexes.lookups];
     const waiting = new Map(
@@ -72,12 +78,12 @@ export class Lookups {
     };
     for (const [key, vm] of waiting) {
       const { name, uid, generation } = vm;
-      // The leader reads the cluster's directory again only if that is its own.
-      const needs = openNeeds(vm, fixedPins(state, vm)).filter(
+      // The leader looks up a source of the cluster again only if its own configuration has the same reference.
+      const needs = unpinnedNeeds(vm, fixedPins(state, vm)).filter(
         ({ role }) =>
           role === undefined || [undefined, configured?.[role]].includes(state.cluster?.sources?.[role]?.pin.ref),
       );
-      const isOverdue = nowMs - (this.#sinceMs.get(key) ?? nowMs) >= PATIENCE_MS;
+      const isOverdue = nowMs - (this.#sinceMs.get(key) ?? nowMs) >= LOOKUP_TIMEOUT_MS;
       const pins = this.#found.get(key) ?? (needs.length === 0 || isOverdue ? [] : undefined);
       if (pins !== undefined) work.answers.push({ type: 'vmSourcesFound', name, uid, generation, pins: [...pins] });
       else this.#add(vm, needs, running, work.actions);
@@ -85,6 +91,7 @@ export class Lookups {
     return work;
   }
 
+  /** Adds a lookup for the VM, unless an equal one exists or too many are in progress. */
   #add(vm: Vm, needs: readonly Need[], running: readonly Lookup[], actions: Lookup[]): void {
     const isRebuild = vm.revision?.rebuilds !== undefined;
     const isAlike = (one: Lookup) => same(one.needs, needs) && one.vm.rebuilds > 0 === isRebuild;
@@ -99,7 +106,7 @@ export class Lookups {
   }
 }
 
-/** A server that has got the VM meanwhile looks for itself. */
+/** Whether the VM's host or move target is confined. Otherwise that host looks up the sources itself. */
 function hasConfinedHost(state: ClusterState, vm: Vm): boolean {
   return [vm.assignment?.hostId, moveTargetId(vm)].some((id) => id !== undefined && isConfined(state, id));
 }

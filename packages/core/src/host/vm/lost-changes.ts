@@ -1,4 +1,7 @@
-/** A VM whose volumes may differ from its record: its guest keeps running, and no other process of it starts. */
+/**
+ * The rules for a VM with "lost changes": a recovery of the cluster has lost log entries about it, so its volumes may
+ * differ from its record. Its guest keeps running, and no other process of the VM starts.
+ */
 
 import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
@@ -15,7 +18,9 @@ import type { Seen } from './seen.ts';
 import { isForced } from './stop-limit.ts';
 import { seenRunning } from './want.ts';
 
-/** Why the VM waits. Undefined while its host only reports counters, or has yet to look at its pools. */
+/**
+ * Returns why the VM waits. Undefined while its host only has counters to report, or has not observed its pools yet.
+ */
 function problemOf({ input, lost }: Pass, vm: Vm): string | undefined {
   const changes = lost.get(vm.uid);
   if (changes === undefined) return volumesDifferProblem(vm);
@@ -27,7 +32,10 @@ function problemOf({ input, lost }: Pass, vm: Vm): string | undefined {
   return `its guest has used a volume that the cluster has not recorded for it, and ${host} cannot read it: repair its pool`;
 }
 
-/** The status of a VM that its host must leave as it is. Undefined when the usual rules apply. `guest` may have another name. */
+/**
+ * Returns the status of a VM that its host must leave as it is. Undefined when the usual rules apply. `guest` is the
+ * observed VM, which may have another name.
+ */
 export function heldForLostChanges(pass: Pass, vm: Vm, guest: ObservedVm | undefined): Seen | undefined {
   const { input, lost } = pass;
   const isUnreported = lost.has(vm.uid);
@@ -44,18 +52,19 @@ export function heldForLostChanges(pass: Pass, vm: Vm, guest: ObservedVm | undef
   return { ...seenRunning(vm, guest, input.bootMs), ...(message !== undefined && why) };
 }
 
-/** Whether the recorded host has a process of the VM. A pid from before the recovery says nothing. */
+/** Whether the host that the state names may have a process of the VM. A pid from before the recovery is ignored. */
 function runsAsRecorded(state: ClusterState, { assignment, status, lostGeneration = 0 }: Vm): boolean {
   const host = state.host(assignment?.hostId);
   if (host === undefined) return false;
   if (status.observedGeneration > lostGeneration) return status.pid !== undefined;
-  // A member may have started it, and fallen silent before it heard of the other guest.
+  // An unreachable member may have started the VM, and lost contact before it learnt of the other guest.
   return !host.reachable && (host.membership === 'voter' || host.membership === 'learner');
 }
 
 /**
- * Whether a microVM must stay, although its VM has another name or host. Its files stay until the log knows its volumes.
- * Its guest runs on, because no host starts a VM with found volumes. But one may have done so before.
+ * Whether a microVM must stay, although the state gives its VM another name or host. Its files stay until the log knows
+ * its volumes. Its guest keeps running, because no host starts a VM with `foundVolumes`. The exception is a VM that its
+ * recorded host may have started already.
  */
 export function isKeptForLostChanges(pass: Pass, guest: ObservedVm): boolean {
   const { state, hostId } = pass.input;

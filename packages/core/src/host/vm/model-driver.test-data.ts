@@ -157,7 +157,7 @@ export class ModelDriver {
     vm.lastExit = { code, signal: code === null ? 'SIGKILL' : null, atMs };
   }
 
-  /** Sets the probe's answer about a guest. Without a text the guest is healthy. */
+  /** Sets the probe's answer about a guest. Without a failure message, the guest is healthy. */
   probe(name: string, said?: string): void {
     const vm = this.vms.get(name);
     if (vm === undefined) return;

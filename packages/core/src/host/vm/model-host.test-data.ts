@@ -11,7 +11,6 @@ import { OrderWaits } from './order-waits.ts';
 import type { Reconciliation } from './pass.ts';
 import { reconcile } from './reconcile.ts';
 
-/** A host with the cluster's state, a model driver and its memory. */
 export class Host {
   readonly cluster = new SampleCluster();
   readonly driver = new ModelDriver();

@@ -1,4 +1,4 @@
-/** One daemon's memory of the starts and stops that wait because of the start order. */
+/** Remembers, between reconciliations, the starts and stops that wait because of the start order. */
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import type { Reconciliation } from './pass.ts';

@@ -1,3 +1,7 @@
+/**
+ * The rules for orphans: microVMs on this host that the state does not expect here. They are stopped and removed,
+ * unless they may still be needed.
+ */
 import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { isBackHome } from '../../machine/volume/volumes.ts';
@@ -15,7 +19,7 @@ import { stepToGone } from './want.ts';
 
 /** Seconds that a VM gets to stop when the cluster no longer says how long it may take. */
 const ORPHAN_STOP_SECONDS = 60;
-/** Time in ms for a few polls of the driver, which show a freeze. */
+/** Time in ms to wait for the driver to observe a freeze. It covers a few polls. */
 const SEEN_FROZEN_MS = 10_000;
 
 /** The status of a VM whose name is taken by an orphan that {@link isLeftOver}. */
@@ -57,7 +61,7 @@ export function clearOrphan(pass: Pass, found: ObservedVm): void {
   }
   const owner = ownerOf(state, found);
   const action = stepToGone(found, orphanStopSeconds(owner, found, hostId), backoff, nowMs, owner)?.action;
-  // A VM whose host was removed may have its only disks here. Nobody has said that they may be deleted.
+  // A VM whose host was removed may have its only disks here. No user has allowed their deletion.
   const keepsFiles = owner?.assignment === null;
   if (action === undefined || (keepsFiles && action.type === 'remove')) return;
   pass.result.actions.push(action);
@@ -87,13 +91,13 @@ function orphanStopSeconds(owner: Vm | undefined, found: ObservedVm, hostId: num
 }
 
 /**
- * A left-over VM may have the only copy of some data, so its files stay. It keeps running too, unless the state has the
- * same VM, which may then start on another host.
+ * Handles a VM that {@link isLeftOver}. It may have the only copy of some data, so its files stay. It keeps running
+ * too, unless the state has the same VM, which may then start on another host.
  */
 function keepLeftOver({ input, result }: Pass, found: ObservedVm): void {
   const { state, backoff, nowMs } = input;
   const owner = ownerOf(state, found);
-  // A frozen one is stopped, because no lease will ever thaw it.
+  // A frozen VM is stopped, because no lease will ever thaw it.
   if (found.process === undefined || (owner === undefined && found.frozen !== true)) return;
   const seconds = owner?.foundVolumes === undefined ? ORPHAN_STOP_SECONDS : stopSecondsOf(owner, found);
   const step = stepToGone(found, seconds, backoff, nowMs);

@@ -87,7 +87,10 @@ export interface Reconciliation {
   readonly restarting: readonly (readonly [string, string])[];
   /** VMs whose stop waits or has waited for successors: the uid, and the monotonic time at which it became due. */
   readonly stopWaits: readonly (readonly [string, number])[];
-  /** VMs that the log has taken, and whose freeze no poll has shown yet: the name, and since which monotonic time. */
+  /**
+   * VMs that the log has unassigned from this host, and whose freeze no poll has shown yet: the name, and the monotonic
+   * time at which the wait began.
+   */
   readonly freezeWaits: readonly (readonly [string, number])[];
 }
 
@@ -98,7 +101,7 @@ export interface Pass {
   readonly observed: ReadonlyMap<string, ObservedVm>;
   /** The VMs whose name on this host is not their name in the state, by uid. */
   readonly misnamed: ReadonlyMap<string, ObservedVm>;
-  /** The lost changes that the state does not know yet, by uid of their VM. */
+  /** The changes that a recovery has lost and the state does not know yet, by uid of their VM. */
   readonly lost: ReadonlyMap<string, LostChanges>;
   /** Why a VM must not start here yet; undefined when it may. */
   readonly startBlocker: (vm: Vm) => StartBlocker | undefined;

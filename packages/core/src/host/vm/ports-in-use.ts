@@ -10,7 +10,10 @@ import { driverVm } from './want.ts';
 /** `vmPortsInUse`. */
 export type VmPortsInUse = Extract<Command, { type: 'vmPortsInUse' }>;
 
-/** The report about a VM whose last start failed because of such ports; undefined if only a user can solve it. */
+/**
+ * Returns the report for a VM whose last start failed on such ports. Undefined if the user chose the ports, because
+ * then only the user can solve it.
+ */
 export function portsInUse(
   state: ClusterState,
   vm: Vm,

@@ -21,12 +21,18 @@ export function cannotPrepare(hostId: number, { name, uid }: Vm, { index }: Move
   return { type: 'vmMoveBuilt', hostId, name, uid, index, failure: why.slice(0, 256) };
 }
 
-/** The runner that a switched guest has booted, which its receiver needs beside the present build. */
+/**
+ * Returns the runner that a guest booted before it switched to another system. A live migration's receiver needs it
+ * beside the current build.
+ */
 export function bootedOf({ status: { switchedRunner, bootedRunner } }: Vm): { booted?: string } {
   return switchedRunner === undefined || bootedRunner === undefined ? {} : { booted: bootedRunner };
 }
 
-/** The runner from which this host can start a receiver. The migration is live only if the guest has booted that one. */
+/**
+ * Returns the runner from which this host can start a receiver. The migration is live only if the guest has booted that
+ * runner.
+ */
 function receivingRunner({ status }: Vm, { currentRunner, oldRunner }: ObservedVm): string | undefined {
   return currentRunner === status.switchedRunner && oldRunner === status.bootedRunner ? oldRunner : currentRunner;
 }

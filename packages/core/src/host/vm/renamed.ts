@@ -1,4 +1,7 @@
-/** A VM that its host still has under an earlier name. The host stops and removes that like any VM it should not have. */
+/**
+ * Handles a renamed VM whose microVM is still on its host under the earlier name. The host stops and removes that
+ * microVM like any orphan.
+ */
 
 import type { ClusterState } from '../../machine/state/state.ts';
 import { isLeaving } from '../../model/move/move.ts';
@@ -14,7 +17,10 @@ export function ownerOf(state: ClusterState, { name, managed }: ObservedVm): Vm 
   return undefined;
 }
 
-/** The status of a VM until `former` is gone. It keeps its generation, from which the cluster knows that. */
+/**
+ * Returns a VM's status while `former`, its microVM under the earlier name, still exists. The status keeps its
+ * `observedGeneration`, which tells the cluster that the rename is unfinished.
+ */
 export function renamingStatus(
   vm: Vm,
   former: ObservedVm,

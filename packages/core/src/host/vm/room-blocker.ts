@@ -1,4 +1,4 @@
-/** Keeps a VM from starting until the cluster has given it its vCPUs and memory back. */
+/** Blocks the start of a VM that has released its vCPUs and memory, until the cluster has reserved them again. */
 import { roomWaitText } from '../../machine/placement/start-room.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { NO_ROOM } from '../../model/placement/reservation.ts';

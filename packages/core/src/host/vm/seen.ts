@@ -1,8 +1,8 @@
-/** The part of a VM's status that its host determines. */
+/** Defines the part of a VM's status that its host determines. */
 import type { Halt } from '../../model/vm/health.ts';
 import type { VmStatus } from '../../model/vm/vm.ts';
 
-/** The part of a VM's status that its host determines. */
+/** The phase of a VM and the reason for it, as its host sees them. `status.ts` completes this to the whole status. */
 export interface Seen {
   readonly phase: VmStatus['phase'];
   readonly reason: string;

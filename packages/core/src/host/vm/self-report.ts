@@ -1,4 +1,4 @@
-/** The report of a host about itself. */
+/** Builds the report in which a host tells the cluster its addresses, settings and facts. */
 import { COMMAND_FORMATS, type Command } from '../../machine/command.ts';
 import { writtenIn } from '../../machine/fields-since.ts';
 import { same } from '../../machine/state/difference.ts';
@@ -33,10 +33,10 @@ export function selfReport(
 }
 
 /**
- * Settings and facts for a request to join. The cluster may have an older build, which refuses fields that it does not
- * know. The host reports them once it is a member.
+ * Reduces settings and facts to the oldest command format, for a request to join. The cluster may run an older n3xd,
+ * which refuses unknown fields. The host reports the rest once it is a member.
  */
-export function forAnyBuild(settings: HostSettings, facts: HostFacts): Pick<HostSelf, 'settings' | 'facts'> {
+export function inOldestFormat(settings: HostSettings, facts: HostFacts): Pick<HostSelf, 'settings' | 'facts'> {
   const report = writtenIn(COMMAND_FORMATS[0], { type: 'hostReport', hostId: 1, addresses: [], settings, facts });
   return { settings: report.settings, facts: report.facts };
 }

@@ -1,6 +1,8 @@
 /**
- * The sources of a host's builds. Before a build from sources that other VMs will share, the log must name their
- * versions. So the host first looks up what is missing and proposes it, and then builds from whatever the log says.
+ * Chooses the sources of a host's builds. A "pin" is a source, such as nixpkgs, at a fixed version.
+ *
+ * Before a build from sources that other VMs will share, the log must name their versions. So the host first looks up
+ * what is missing and proposes it, and then builds from whatever the log says.
  */
 import type { ClusterCommand } from '../../machine/cluster/commands.ts';
 import { revisionOfMember, revisionPins, SOURCES_SINCE } from '../../machine/cluster/sources.ts';
@@ -25,19 +27,22 @@ type Build = Extract<DriverAction, { type: 'build' }>;
 export interface Builder {
   readonly state: ClusterState;
   readonly hostId: number;
-  /** Its `nix.nixpkgs` and `nix.microvm`. Without them it proposes no sources. */
+  /** The host's settings `nix.nixpkgs` and `nix.microvm`. Without them it proposes no sources. */
   readonly configured?: SourceRefs | undefined;
   readonly backoff: BackoffView;
 }
 
-/** The action with the sources that it must use, or what has to happen first. Only builds change. */
+/**
+ * Returns a build action with the sources that it must use, or the command that must be applied first. Undefined while
+ * it waits for a lookup. Other actions are returned unchanged.
+ */
 export function withSources(builder: Builder, vm: Vm, given: DriverAction): DriverAction | SourcesCommand | undefined {
   const { state, hostId, configured } = builder;
   if (given.type !== 'build' || !inForce(state, SOURCES_SINCE)) return given;
   const action = { ...given, vm: vouchedVm(state, hostId, vm, given.vm) };
   if (given.vm.made !== undefined) return action;
   if (configured !== undefined && isConfined(state, hostId)) return withLookup(hostId, vm, action);
-  return vm.spec.source.kind === 'inline' ? withShared(builder, vm, action) : action;
+  return vm.spec.source.kind === 'inline' ? withSharedPins(builder, vm, action) : action;
 }
 
 /** A confined host builds from what the servers have chosen. Undefined while it waits for them. */
@@ -51,7 +56,11 @@ function withLookup(hostId: number, vm: Vm, action: Build): Build | SourcesComma
   return { ...action, vm: { ...action.vm, pins: pinsFor(spec, [...lookup.pins, ...(action.vm.pins ?? [])]) } };
 }
 
-function withShared({ state, configured, backoff }: Builder, vm: Vm, action: Build): Build | SourcesCommand {
+/**
+ * Gives the build of an inline VM the pins of its set, its earlier build or the cluster. If the log lacks a shared pin,
+ * returns the action that looks it up, and after that the command that proposes it.
+ */
+function withSharedPins({ state, configured, backoff }: Builder, vm: Vm, action: Build): Build | SourcesCommand {
   const mayShare = configured !== undefined;
   const member = revisionOfMember(state, vm);
   const ofSet = member === undefined ? [] : revisionPins(state, member.set, member.revision);

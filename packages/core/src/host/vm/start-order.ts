@@ -1,5 +1,6 @@
 /**
- * Blocks the start of a VM until its predecessors are ready, or its time limit has passed.
+ * Blocks the start of a VM until its predecessors (the VMs or sets in `spec.after`) are ready, or its time limit has
+ * passed.
  *
  * After a power cut, the state still says that all VMs run. So the last report of a predecessor on another host proves
  * nothing. The waiting host reports the index at which it began to wait, and the predecessor's host repeats that index
@@ -33,13 +34,19 @@ export interface StartWait {
   readonly index: number | undefined;
   /** The predecessors that have been seen waiting for other VMs. */
   readonly queue?: Queue;
-  /** Set while the VM may start. A start that is not carried out is judged again, on a newer state. */
+  /**
+   * The predecessors that were not ready. Set only while the VM may start. A start that is not carried out is judged
+   * again, on a newer state.
+   */
   readonly skipped?: readonly Skipped[];
   /** Set once the VM has started, so that its next start waits again. */
   readonly isUsed?: true;
 }
 
-/** By uid: whether the VM still waits. Once it has had its turn, its later waits delay nobody. */
+/**
+ * By uid of a predecessor: whether it still waits for other VMs. Once its first wait has ended, later waits do not
+ * count.
+ */
 type Queue = ReadonlyMap<string, boolean>;
 
 /** The parts of a reconciliation that this needs. */
@@ -61,12 +68,12 @@ function limitMs({ spec }: Vm): number {
   return (spec.afterTimeoutSeconds ?? AFTER_TIMEOUT_SECONDS) * 1000;
 }
 
-/** The request and the assignment that a start is for. */
+/** Returns a key for the user's request and the assignment that a start is for. */
 export function startKeyOf({ assignment, poweredGeneration, restarts }: Vm): string {
   return `${assignment?.epoch}/${poweredGeneration}/${restarts}`;
 }
 
-/** Whether n3x will start it, or keep it running. */
+/** Whether n3x will start the VM or set, or keep it running. */
 function isWanted(one: Vm | VmSet): boolean {
   if (one.deleting || one.power === 'stopped') return false;
   return one.kind === 'vm' ? !isHalted(one) : one.replicas > 0;
@@ -99,16 +106,17 @@ function isWaiting({ input: { state, hostId, nowMs, isAlone, startWaits } }: Mom
   return wait !== undefined && wait.skipped === undefined && nowMs < wait.sinceMs + limitMs(vm);
 }
 
-/** Whether a VM is out of order, and nobody has asked for a restart that could change that. */
+/** Whether a VM is pending, unhealthy, failed or lost, and no restart has been requested that could change that. */
 function isFailing(state: ClusterState, vm: Vm): boolean {
   const phase = effectivePhase(vm, state.host(vm.assignment?.hostId));
   return FAILING.has(phase) && vm.status.observedRestarts === vm.restarts;
 }
 
-/** The predecessors that are not ready. One ready VM is enough for a set. */
-function unready(moment: Moment, vm: Vm, index: number | undefined): Skipped[] {
+/** Returns the predecessors that are not ready, each with the reason. One ready VM is enough for a set. */
+function unreadyPredecessors(moment: Moment, vm: Vm, index: number | undefined): Skipped[] {
   const { state, restarting } = moment.input;
-  // The guest has run without a failing predecessor until now, so a wait would only turn its restart into an outage.
+  // A restart does not wait for a failing predecessor. The guest has run without it until now, so a wait would only
+  // cause an outage.
   const isRestart = restarting?.get(vm.uid) === startKeyOf(vm);
   return predecessorNames(vm.name, vm.spec).flatMap((name): Skipped[] => {
     const one = vmOrSet(state, name);
@@ -120,7 +128,10 @@ function unready(moment: Moment, vm: Vm, index: number | undefined): Skipped[] {
   });
 }
 
-/** The queue in front of a VM, after `before`. Its time limit has not begun while any VM in it still waits. */
+/**
+ * Updates the queue `before`: the awaited predecessors that themselves wait for other VMs. The VM's time limit does not
+ * begin while any of them still waits.
+ */
 function queueOf(moment: Moment, vm: Vm, awaited: readonly string[], before: Queue | undefined): Queue {
   const { state } = moment.input;
   const queue = new Map([...(before?.keys() ?? [])].map((uid) => [uid, false]));
@@ -135,7 +146,10 @@ function queueOf(moment: Moment, vm: Vm, awaited: readonly string[], before: Que
   return queue;
 }
 
-/** The step of a VM, without its start while it must wait. `wait` is what to remember. */
+/**
+ * Removes the start action from a VM's step while the VM must wait. The caller passes the returned `wait` to the next
+ * run.
+ */
 export function withStartOrder(moment: Moment, vm: Vm, step: Step): { readonly step: Step; readonly wait?: StartWait } {
   const { state, nowMs, isAlone, startWaits } = moment.input;
   const last = startWaits?.get(vm.uid);
@@ -143,7 +157,7 @@ export function withStartOrder(moment: Moment, vm: Vm, step: Step): { readonly s
   const startKey = startKeyOf(vm);
   const known = last?.startKey === startKey && last.isUsed !== true ? last : undefined;
   const index = known?.index ?? (isAlone === true ? undefined : state.index);
-  const skipped = unready(moment, vm, index);
+  const skipped = unreadyPredecessors(moment, vm, index);
   const awaited = skipped.filter(({ why }) => why === 'late').map(({ name }) => name);
   const queue = queueOf(moment, vm, awaited, known?.queue);
   const sinceMs = known === undefined || [...queue.values()].includes(true) ? nowMs : known.sinceMs;

@@ -1,3 +1,4 @@
+/** Builds the status that a host reports for a VM. */
 import { writtenIn } from '../../machine/fields-since.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { VmReport } from '../../machine/vm/commands.ts';
@@ -35,7 +36,7 @@ export function statusOf(vm: Vm, seen: Seen, observed: ObservedVm | undefined, i
     observedGeneration: vm.generation,
     observedRestarts: own?.managed?.restarts ?? 0,
   };
-  // Every run does this for every VM, and spreads would take several times as long.
+  // Plain assignments, because every run does this for every VM, and spreads would take several times as long.
   if (own?.process !== undefined) status.pid = own.process.pid;
   if (own?.currentRunner !== undefined) status.currentRunner = own.currentRunner;
   if (own?.bootedRunner !== undefined) status.bootedRunner = own.bootedRunner;
@@ -68,8 +69,9 @@ function addSwitch(status: Draft, vm: Vm, seen: Seen, own: ObservedVm | undefine
 }
 
 /**
- * The last list stays until the guest has a new one, also through a restart or a move. Otherwise an update in between would be blamed
- * for old failures. Only a new build, which may report no units at all, ends it.
+ * Returns the guest's failed systemd units. The last list stays until the guest reports a new one, even across a
+ * restart or a move. Otherwise an update in between would be blamed for old failures. Only booting a new build clears
+ * the list, because that build may report no units at all.
  */
 function failedUnitsOf({ status, revision }: Vm, own: ObservedVm | undefined): VmStatus['failedUnits'] {
   if (own?.units?.isComplete === true) return [...own.units.failed];
@@ -94,7 +96,10 @@ function builtOf(vm: Vm, own: ObservedVm | undefined): VmStatus['built'] {
   return { ...built, generation, rebuilds: vm.revision?.rebuilds ?? 0 };
 }
 
-/** The status as written in the format in force, so that fields which it leaves out make no difference. */
+/**
+ * Returns the status as the cluster's command format would record it, so that fields which the format omits do not
+ * count as a difference.
+ */
 export function statusIn(state: ClusterState, hostId: number, report: VmReport): VmStatus {
   const format = state.cluster?.commandFormat ?? 0;
   const written = writtenIn(format, { type: 'vmReport', hostId, reports: [report] });

@@ -1,3 +1,4 @@
+/** Defines the result of the rules for one VM: its status, and the action to start. */
 import type { DriverAction } from '../../ports/driver.ts';
 import type { TrialResult } from './build-trial.ts';
 import type { Seen } from './seen.ts';

@@ -1,6 +1,6 @@
 /**
- * A ready member of a set runs on for a moment before a planned stop. Meanwhile all hosts stop sending it connections,
- * and its open requests end. No safety rule depends on this.
+ * Delays the planned stop of a ready member of a set. Meanwhile all hosts stop sending it connections, and its open
+ * requests finish. No safety rule depends on this.
  */
 
 import { isBehindSet, isSteady } from '../../machine/set/backends.ts';
@@ -8,7 +8,7 @@ import { membersOf } from '../../machine/set/set.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 
-/** Time in ms for which it runs on, after its own host has stopped sending it connections. */
+/** Time in ms for which the member keeps running after its host has stopped sending it connections. */
 const STOP_DELAY_MS = 5_000;
 
 /** What the delay needs to know of one run. */
@@ -16,7 +16,7 @@ interface Moment {
   readonly state: ClusterState;
   readonly observed: readonly ObservedVm[];
   readonly nowMs: number;
-  /** Index of the last entry that the host's networks follow. */
+  /** The log index up to which the host's network configuration has been sent to the port. */
   readonly sentIndex: number;
 }
 
@@ -42,7 +42,7 @@ function hasClients({ state, observed }: Moment, name: string): boolean {
 export class StopDelay {
   #waiting = new Map<string, Waiting>();
 
-  /** The actions of a reconciliation that may begin now. Call it for each one. */
+  /** Returns those actions of a reconciliation that may begin now. Call it after every reconciliation. */
   due(actions: readonly DriverAction[], moment: Moment): readonly DriverAction[] {
     if (actions.length + this.#waiting.size === 0) return actions;
     const { state, nowMs, sentIndex } = moment;

@@ -4,17 +4,20 @@ import { isCrash } from '../../model/vm/run-state.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import type { DriverVm, ObservedVm } from '../../ports/driver.ts';
 
-/** Whether a user has pulled the plug of this process. Processes that have started since are not affected. */
+/** Whether a user has forced a stop of this process. Processes that have started since are not affected. */
 export function isForced({ forced }: Vm, { managed }: ObservedVm): boolean {
   if (forced === undefined || managed === undefined) return false;
   return (managed.startedGeneration ?? 0) < forced.generation || managed.restarts < forced.restarts;
 }
 
-/** What becomes of the time limit for a stop of this process. Undefined: it runs as usual. */
+/**
+ * Returns how the time limit for stopping this process differs from the spec. `expired`: kill it at once. `held`: do
+ * not kill it, because it holds writes after an I/O error. Undefined: the usual limit applies.
+ */
 export function stopLimitOf(vm: Vm, found: ObservedVm | undefined): DriverVm['stopLimit'] {
   if (found?.process === undefined) return undefined;
   if (isForced(vm, found) || isCrash(found.runState)) return 'expired';
-  // Deleting and moving VMs is how a full host gets room, so neither may wait for it.
+  // A deletion or a move is never held, because these are how a full host frees space.
   const stays = !vm.deleting && !isLeaving(vm) && found.managed?.epoch === vm.assignment?.epoch;
   return found.runState === 'io-error' && found.frozen !== true && stays ? 'held' : undefined;
 }

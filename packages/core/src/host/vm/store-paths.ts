@@ -1,4 +1,4 @@
-/** Which store paths a host gives to others, and whom it asks for one. */
+/** Decides which Nix store paths a host serves to others, and which hosts it asks for a path. */
 
 import { readyHosts } from '../../machine/standby/readiness.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
@@ -14,7 +14,7 @@ import { namedPins } from './sources.ts';
 const PEERS_MAX = 16;
 /** How many of them may be the hosts of other VMs with that source. */
 const USERS_MAX = 4;
-/** How many hosts get the cluster's sources from one, and how many each of them tries. */
+/** The cluster's sources spread along a tree. Each host serves `FAN_OUT` others, and asks at most `PARENTS` hosts. */
 const FAN_OUT = 8;
 const PARENTS = 3;
 
@@ -27,7 +27,10 @@ function pinAt(pins: Iterable<Pin>, path: string): Pin | undefined {
   return undefined;
 }
 
-/** Whether a path is the runner of a VM, the named one or else any, or a source. An agent must not name others' files. */
+/**
+ * Whether this host may serve a store path: it must be a source, or the runner of the VM `name` (of any VM if that is
+ * absent). An agent must not be able to expose other files by naming them.
+ */
 export function mayServe(state: ClusterState, hostId: number, path: string, name?: string): boolean {
   for (const { status, revision } of name === undefined ? state.vms() : [state.vm(name) ?? []].flat()) {
     if ([status.built, revision?.built].some((built) => built?.runner === path && isVouched(state, hostId, built)))
@@ -49,7 +52,7 @@ function rotated<T>(list: readonly T[], by: number): T[] {
   return [...list.slice(first), ...list.slice(0, first)];
 }
 
-/** The hosts above an agent in a tree that has the servers at its top. */
+/** Returns an agent's parents in the distribution tree, which has the servers at its top. */
 function parentsOf(hostId: number, servers: readonly Host[], agents: readonly Host[]): Host[] {
   const above = [...servers, ...agents.filter(({ id }) => id < hostId)];
   let first = 0;
@@ -88,7 +91,7 @@ export function peersFor(state: ClusterState, hostId: number, name: string, path
     ...rotated(servers, hostId),
     ...rotated(others, hostId),
   ]);
-  // A confined host could keep the build waiting.
+  // Confined hosts come last, because one of them could keep the build waiting.
   return peers([...likely])
     .slice(0, PEERS_MAX)
     .sort((a, b) => Number(a.pin !== undefined) - Number(b.pin !== undefined));

@@ -1,7 +1,10 @@
 /**
- * Switches a running guest to its new build, in place of the stop and the start of an update. The verdict goes into the log as for
- * any build, and the guest keeps the system only after that. A failed build goes back as any does: the log restores the previous
- * one, which is then the next switch. `docs/internals/decisions/guest-switches.md` has the reasons.
+ * Switches a running guest to its new build, in place of the stop and the start of an update. A timer in the guest
+ * rolls the switch back unless the host tells the guest to keep it.
+ *
+ * The verdict goes into the log as for any build, and the guest keeps the system only after that. A failed build is
+ * rolled back as usual: the log restores the previous build, which is then the next switch.
+ * `docs/internals/decisions/guest-switches.md` has the reasons.
  */
 import { firstFew } from '../../base/first-few.ts';
 import { lastReady } from '../../machine/vm/revisions.ts';
@@ -19,13 +22,13 @@ import { buildGeneration, type Vm } from '../../model/vm/vm.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import type { ObservedSwitch, SwitchAction } from '../../ports/switch.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
-import { judged, newlyFailedText, runsBuild } from './build-trial.ts';
+import { newlyFailedText, runsBuild, verdictField } from './build-trial.ts';
 import type { Seen } from './seen.ts';
 import type { Step } from './step.ts';
 
 /** Attempts at one build, after which the guest reboots instead. */
 const ATTEMPTS_MAX = 3;
-/** Time in ms beyond the guest's timer for its last answer. */
+/** Time in ms to wait for the guest's last answer after its timer has run out. */
 const ANSWER_MS = 30_000;
 /** Maximum number of units that a message names. */
 const UNITS_NAMED = 3;
@@ -41,14 +44,16 @@ export interface SwitchTurn {
   readonly bootMs: number;
 }
 
-function waiting({ running }: SwitchTurn, message = 'switches to its new build'): Step {
+function waitingStep({ running }: SwitchTurn, message = 'switches to its new build'): Step {
   return { seen: running.phase === 'running' ? { ...running, reason: SWITCHING, message } : running };
 }
 
-/** A step with `action`, unless it is too early for it. */
-function acting(turn: SwitchTurn, action: SwitchAction): Step {
+/** Returns a step with `action`, or without it during its back-off. */
+function actionStep(turn: SwitchTurn, action: SwitchAction): Step {
   const attempt = turn.backoff.attempt(action.name, action.type, purposeOf(action));
-  return attempt === undefined || turn.nowMs >= attempt.notBeforeMs ? { ...waiting(turn), action } : waiting(turn);
+  return attempt === undefined || turn.nowMs >= attempt.notBeforeMs
+    ? { ...waitingStep(turn), action }
+    : waitingStep(turn);
 }
 
 /** How long, in ms, the guest has had for a switch. After a freeze it gets its whole time again. */
@@ -63,7 +68,10 @@ function isOverdue(turn: SwitchTurn, last: ObservedSwitch): boolean {
   return last.phase !== 'unknown' && elapsedMs(turn, last) >= seconds * 1000 + ANSWER_MS;
 }
 
-/** Whether the log lets a guest keep the build of this generation. A failed one stays if there is nothing to go back to. */
+/**
+ * Whether the log lets a guest keep the build of this generation. A failed build stays if there is nothing to roll back
+ * to.
+ */
 function mayStay(vm: Vm, generation: number): boolean {
   if (generation === buildGeneration(vm)) return vm.revision?.state !== 'pending';
   return vm.revisions?.find((past) => past.generation === generation)?.outcome === 'ready';
@@ -79,20 +87,21 @@ export function stepToKept(turn: SwitchTurn): Step | undefined {
   if (last === undefined || !mayStay(vm, last.generation)) return undefined;
   const { phase, generation, attempt, isApproved, problem } = last;
   const hasPassed = phase === 'trial' && problem === undefined;
-  if (hasPassed && !isApproved) return acting(turn, { type: 'keep', name: vm.name, uid: vm.uid, generation, attempt });
+  if (hasPassed && !isApproved)
+    return actionStep(turn, { type: 'keep', name: vm.name, uid: vm.uid, generation, attempt });
   const mayPass = phase === 'unknown' || (phase === 'activating' && vm.revision?.state !== 'failed');
-  return (hasPassed || mayPass) && !isOverdue(turn, last) ? waiting(turn) : undefined;
+  return (hasPassed || mayPass) && !isOverdue(turn, last) ? waitingStep(turn) : undefined;
 }
 
-/** A setting that only a boot applies, as a text to follow "because". */
+/** Names the changed settings that need a boot, as a clause to follow "because". Undefined if there are none. */
 function changedSetting({ revisions = [], spec }: Vm): string | undefined {
   const causes = rebootCauses(lastReady(revisions)?.spec ?? spec, spec);
   return causes.length === 0 ? undefined : `the update changes its ${causesText(causes)}`;
 }
 
 /**
- * Tells the cluster why the guest reboots. Undefined once it knows: the host's record ends with the process. A changed setting
- * says more than what the driver has found in the runners.
+ * Returns the step that reports why the guest must reboot. It precedes the stop, because the host's record of the cause
+ * ends with the process. Undefined once the cluster knows. A changed setting is preferred as the cause to `found`.
  */
 function beforeReboot({ vm, running }: SwitchTurn, found: string): Step | undefined {
   const generation = buildGeneration(vm);
@@ -116,13 +125,14 @@ function probesOf({ vm: { spec }, observed }: SwitchTurn): Probe[] {
   return [ofBoot, ofHealth].flatMap((probe) => probe ?? []);
 }
 
+/** Returns why the guest cannot switch and must reboot, if so. */
 function obstacleOf({ vm, observed }: SwitchTurn): string | undefined {
   if (observed.runState !== undefined) return `its guest was paused (${observed.runState})`;
   // The runners may match all the same, if the settings are part of the system.
   return switchObstacle(vm.spec) ?? changedSetting(vm) ?? (observed.ready ? undefined : 'its guest was not ready');
 }
 
-/** Begins the next attempt. `spent` is the cause of the reboot if none is left. */
+/** Begins the next attempt at the switch. `spent` is the cause to report for the reboot if no attempt is left. */
 function begin(turn: SwitchTurn, spent: string): Step | undefined {
   const { vm, observed, backoff } = turn;
   const generation = buildGeneration(vm);
@@ -141,14 +151,17 @@ function begin(turn: SwitchTurn, spent: string): Step | undefined {
   const isHopeless = attempts >= ATTEMPTS_MAX || failure?.retriable === false;
   const why = attempt > ATTEMPTS_MAX ? spent : isHopeless ? `its switch did not begin: ${failure?.message}` : undefined;
   const cause = obstacleOf(turn) ?? why;
-  return cause === undefined ? acting(turn, action) : beforeReboot(turn, cause);
+  return cause === undefined ? actionStep(turn, action) : beforeReboot(turn, cause);
 }
 
-/** A new build that fails goes back. For any other there is nothing better, so a reboot gets its chance. */
+/**
+ * Handles a failed switch. A new build is judged as failed, and so rolled back. Any other build has no better fallback,
+ * so the guest reboots into it.
+ */
 function giveUp(turn: SwitchTurn, why: string): Step | undefined {
   const { vm } = turn;
   if (vm.revision?.state === 'pending' && vm.revision.restores === undefined)
-    return { ...waiting(turn), ...judged(vm, 'failed', why) };
+    return { ...waitingStep(turn), ...verdictField(vm, 'failed', why) };
   return beforeReboot(turn, `its switch has failed: ${why}`);
 }
 
@@ -163,10 +176,10 @@ function judgeTrial(turn: SwitchTurn, last: ObservedSwitch): Step | undefined {
   const fault = (units && newlyFailedText(units.failed, units.failedBefore)) ?? problem;
   if (fault !== undefined) return giveUp(turn, fault);
   if (phase === 'trial' && probeSaid === undefined)
-    return { ...waiting(turn), ...judged(vm, 'ready', skippedText(last)) };
+    return { ...waitingStep(turn), ...verdictField(vm, 'ready', skippedText(last)) };
   const seconds = phase === 'trial' ? switchSeconds(vm.spec) : activationSeconds(vm.spec);
   if (elapsedMs(turn, last) < seconds * 1000)
-    return waiting(turn, probeSaid && `has switched, and waits: ${probeSaid}`);
+    return waitingStep(turn, probeSaid && `has switched, and waits: ${probeSaid}`);
   if (phase === 'trial') return giveUp(turn, `not ready ${seconds} s after its switch: ${probeSaid}`);
   return giveUp(
     turn,
@@ -181,7 +194,7 @@ export function stepToSwitched(turn: SwitchTurn): Step | undefined {
   // The decision for a reboot is final, or a guest that recovers would switch after all.
   if (vm.status.rebootCause?.generation === buildGeneration(vm)) return undefined;
   if (last?.generation !== buildGeneration(vm) || last.runner !== observed.currentRunner) {
-    // A set goes back to a template that may lack the setting.
+    // A set may roll back to a template that lacks `switch`.
     const takesBack = last !== undefined && last.phase !== 'kept' && vm.revision?.restores !== undefined;
     return vm.spec.switch === true || takesBack ? begin(turn, 'its runner was replaced during the switch') : undefined;
   }
@@ -190,7 +203,7 @@ export function stepToSwitched(turn: SwitchTurn): Step | undefined {
     case 'sending':
     case 'unknown':
     case 'kept':
-      return waiting(turn);
+      return waitingStep(turn);
     case 'interrupted':
       return begin(turn, 'n3xd stopped during each attempt to switch');
     case 'refused':

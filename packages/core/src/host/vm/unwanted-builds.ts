@@ -20,7 +20,10 @@ export function unwantedBuilds(
   return unwanted;
 }
 
-/** The epoch does not matter. A build for a move stays useful even if the VM's old host was lost meanwhile. */
+/**
+ * Whether the VM still needs this build here. The epoch is ignored: a build for a move stays useful even if the VM's
+ * old host was lost meanwhile.
+ */
 function isWanted(state: ClusterState, hostId: number, { name, uid, generation }: DriverVm): boolean {
   const vm = state.vm(name);
   if (vm === undefined || vm.uid !== uid || vm.deleting || buildGeneration(vm) > generation) return false;

@@ -1,4 +1,7 @@
-/** Keeps a host from running what only a confined host has named. Every build and every hold passes through here. */
+/**
+ * Keeps a host from running a runner that only a confined host has named. Every build and every hold of a runner passes
+ * through here.
+ */
 
 import type { ClusterState } from '../../machine/state/state.ts';
 import { isVouched } from '../../machine/vm/vouching.ts';
@@ -7,7 +10,10 @@ import type { Vm } from '../../model/vm/vm.ts';
 import { wantedBuild } from '../../model/vm/wanted-build.ts';
 import type { DriverVm } from '../../ports/driver.ts';
 
-/** `given` without the runners that nobody vouches for. Only the pins that this host must check keep their `agentId`. */
+/**
+ * Returns `given` without the runners that are not vouched. An unvouched `made` becomes `claimed`, which this host must
+ * build itself. Only the pins that this host must check keep their `agentId`.
+ */
 export function vouchedVm(state: ClusterState, hostId: number, vm: Vm, given: DriverVm): DriverVm {
   const { made, restore, pins, booted, ...rest } = given;
   const wanted = wantedBuild(vm);

@@ -17,7 +17,7 @@ import { type BackoffView, purposeOf } from './backoff.ts';
 import { hasLostBuild, judgeBuild, judgeGuest, judgeStart, runsBuild, seenUpdating } from './build-trial.ts';
 import { discardedPaths, neededVolumes, placesAreKnown } from './data-places.ts';
 import { afterEnd, endOf, exitText } from './ended.ts';
-import { SEEN_FROZEN, unleased } from './lease-lost.ts';
+import { leaseBlocker, SEEN_FROZEN } from './lease-lost.ts';
 import type { Seen } from './seen.ts';
 import type { Step } from './step.ts';
 import { isForced, stopLimitOf, stopSecondsOf } from './stop-limit.ts';
@@ -126,7 +126,7 @@ export function seenDuring(action: DriverAction, name: string, backoff: BackoffV
   return seen(action.type === 'build' ? 'building' : action.type === 'start' ? 'starting' : 'stopping');
 }
 
-/** A step with `action`, unless it is too early for it. */
+/** Returns a step with `action`, or without it during its back-off. */
 function step(action: DriverAction, name: string, backoff: BackoffView, nowMs: number): Step {
   const status = seenDuring(action, name, backoff);
   const attempt = backoff.attempt(name, action.type, purposeOf(action));
@@ -192,7 +192,9 @@ function seenHalted(halt: Halt): Seen {
   return { phase: halt.phase, reason: halt.reason, message: halt.message, halt };
 }
 
-/** Whether the cluster has yet to learn of a crash. It must do so first, since the restart may be over before the next report. */
+/**
+ * Whether a crash must still be reported. The report comes first, since the restart may be over before the next report.
+ */
 function mustReport({ status }: Vm, pid: number | undefined, crashed: string, { isAlone }: Clocks): boolean {
   const isReported = status.pid === pid && (status.reason === CRASHED || status.phase === 'stopping');
   return !isReported && isAlone !== true && crashed !== POWERED_OFF;
@@ -243,10 +245,10 @@ export function seenRunning(vm: Vm, observed: ObservedVm, bootMs: number): Seen 
     const { reason, message } = standstillOf(observed.runState);
     return seen('unhealthy', reason, observed.said ?? message);
   }
-  const said = observed.said ?? '';
+  const detail = observed.said ?? '';
   if (observed.ready) {
     if (observed.unhealthy !== true) return seen('running');
-    return seen('unhealthy', 'ProbeFails', said === '' ? 'its health probe fails' : said);
+    return seen('unhealthy', 'ProbeFails', detail === '' ? 'its health probe fails' : detail);
   }
   if (observed.emergency === true) {
     const message = `the guest is in emergency mode: see why and repair it with \`n3xctl vm console ${vm.name}\``;
@@ -255,13 +257,13 @@ export function seenRunning(vm: Vm, observed: ObservedVm, bootMs: number): Seen 
   const { readyTimeoutSeconds } = vm.spec;
   if (bootingMs(observed, bootMs) >= readyTimeoutSeconds * 1000) {
     const message = `not ready ${readyTimeoutSeconds} s after its start`;
-    return seen('unhealthy', 'NotReadyInTime', said === '' ? message : `${message}: ${said}`);
+    return seen('unhealthy', 'NotReadyInTime', detail === '' ? message : `${message}: ${detail}`);
   }
-  return seen('starting', said === '' ? '' : 'NotReadyYet', said);
+  return seen('starting', detail === '' ? '' : 'NotReadyYet', detail);
 }
 
 /** How long, in ms, a guest has been unhealthy, as far as this run of the daemon knows. */
-function unwellMs(vm: Vm, observed: ObservedVm, { backoff, nowMs, bootMs }: StepContext): number {
+function unhealthyMs(vm: Vm, observed: ObservedVm, { backoff, nowMs, bootMs }: StepContext): number {
   const { name, ready, process, frozen } = observed;
   if (process === undefined || frozen === true || observed.runState !== undefined) return 0;
   if (!ready) return bootingMs(observed, bootMs) - vm.spec.readyTimeoutSeconds * 1000;
@@ -277,7 +279,7 @@ function stepWhileRunning(vm: Vm, observed: ObservedVm, from: StepContext): Step
   if (unhealthySeconds === undefined || status.phase !== 'unhealthy' || vm.status.phase !== 'unhealthy') {
     return { seen: status };
   }
-  if (vm.status.pid !== observed.process?.pid || unwellMs(vm, observed, from) < unhealthySeconds * 1000) {
+  if (vm.status.pid !== observed.process?.pid || unhealthyMs(vm, observed, from) < unhealthySeconds * 1000) {
     return { seen: status };
   }
   const timeoutSeconds = vm.spec.stopTimeoutSeconds;
@@ -299,6 +301,10 @@ function sizeIsKnown({ status }: Vm, { evaluated }: ObservedVm): boolean {
   return evaluated.vcpu === status.evaluated?.vcpu && evaluated.memoryMib === status.evaluated.memoryMib;
 }
 
+/**
+ * Returns the next step of a VM that should run: stop a stale process, build, wait for blockers, start, or supervise
+ * the guest.
+ */
 function stepToRunning(vm: Vm, epoch: number, observed: ObservedVm | undefined, from: StepContext): Step {
   const { backoff, nowMs } = from;
   const managed = observed?.managed;
@@ -326,7 +332,7 @@ function stepToRunning(vm: Vm, epoch: number, observed: ObservedVm | undefined, 
     // Meanwhile the previous build keeps running.
     return { ...next, seen: seenUpdating(seenRunning(vm, observed, from.bootMs), next.seen), ...gate };
   }
-  // The cluster must know what the build needs before it runs, because this host may not have enough room.
+  // The cluster must know what the build needs before it runs, because this host may lack the capacity.
   if (!sizeIsKnown(vm, observed)) {
     if (observed.process === undefined)
       return { seen: seen('starting', 'Built', 'waits until the cluster has reserved its vCPUs and memory') };
@@ -338,7 +344,7 @@ function stepToRunning(vm: Vm, epoch: number, observed: ObservedVm | undefined, 
     // Only a VM that is about to start can be blocked. A running one has its volumes.
     const blocker = from.blockerOf(vm);
     if (blocker !== undefined) return { seen: seen(blocker.phase, blocker.reason, blocker.message) };
-    const waits = unleased(vm, observed, from.lease);
+    const waits = leaseBlocker(vm, observed, from.lease);
     if (waits !== undefined) return { seen: waits };
     const start: StartAction = { type: 'start', vm: driverVm(vm, epoch), restarts: vm.restarts };
     const attempt = backoff.attempt(vm.name, 'start', purposeOf(start));
@@ -391,7 +397,8 @@ export function stepFor(
     return { seen: seen(vm.power === 'stopped' ? 'stopped' : 'failed', 'NotManaged', message) };
   }
   if (vm.volumeTransfer !== undefined) return stepForTransfer(vm, observed, backoff, clocks.nowMs);
-  // An import or a clone waits for the volumes of a VM that has never started, and must learn why they do not come.
+  // An import or a clone waits for the volumes of a VM that has never started, so the status must say why they have
+  // failed.
   const isNew = vm.power === 'stopped' && observed === undefined;
   const blocker = isNew && (awaitsImages(vm) || vm.clonedFrom !== undefined) ? blockerOf(vm) : undefined;
   if (blocker?.phase === 'failed') return { seen: seen('stopped', blocker.reason, blocker.message) };

@@ -4,11 +4,12 @@ import { vmVolumes } from '../../model/vm/vm.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 
 /**
- * Whether the action only starts a VM again that has run here. It either stays with this host, or the host still has a lease
- * for it. A VM on a mirror waits, because the log decides which side may write.
+ * Whether an action may run without a quorum. Mainly that is the restart of a VM that has run here: it either never
+ * leaves this host, or the host still has a lease for it. A VM on a mirror waits, because the log decides which side
+ * may write.
  */
 export function needsNoQuorum(state: ClusterState, action: DriverAction, observed: readonly ObservedVm[]): boolean {
-  // The guest is dead already, and its process is in the way of that start.
+  // The guest has crashed already, and its process would block the restart.
   if (action.type === 'stop') return action.crashed !== undefined;
   // The log has decided this, and the guest's timer does not wait for a quorum.
   if (action.type === 'keep') return true;

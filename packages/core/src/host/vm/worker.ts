@@ -31,13 +31,13 @@ import { stopLimitOf } from './stop-limit.ts';
 import { driverVm } from './want.ts';
 import { needsNoQuorum } from './without-quorum.ts';
 
-/** Time in ms after which the driver hears again which sources to keep, and repeats a copy that failed. */
+/** Time in ms after which the driver is told again which sources to keep, and retries a failed copy. */
 const KEEP_MS = 60_000;
 /** Maximum number of foreign microVMs that are reported. */
 const OTHERS_MAX = 64;
 /** Maximum number of VMs in one report. */
 const REPORTS_PER_COMMAND = 256;
-/** Maximum number of results of lookups on their way into the log. */
+/** Maximum number of lookup results that are proposed in one run. */
 const ANSWERS_MAX = 64;
 
 function actionName(action: DriverAction): string {
@@ -52,6 +52,7 @@ interface Watched {
   readonly stopLimit: DriverVm['stopLimit'];
 }
 
+/** Returns the VM's DHCP leases as one string, for comparison. */
 function leasesOf({ seenAddresses }: Vm): string | undefined {
   return seenAddresses?.map(({ leased }) => leased).join();
 }
@@ -77,15 +78,18 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   readonly #cancelled = new WeakSet<DriverAction>();
   #observed: readonly ObservedVm[] | null = null;
   #info: HostSelf | null = null;
-  /** The deadline with which the driver was last asked to thaw each VM that is still frozen. */
+  /** For each VM that is still frozen: the end of the lease with which the driver was last asked to thaw it. */
   #thawing = new Map<string, number>();
   #freezeWaits: ReadonlyMap<string, number> = new Map();
   protected override readonly schedule: Schedule = { runsAlone: true };
   #watched: readonly Watched[] = [];
-  /** Most VMs stay the same when one changes. */
+  /** A cache, because most VMs stay the same when one changes. */
   readonly #driverVms = new WeakMap<Vm, DriverVm>();
-  /** What the host's report was made from when the log last agreed with it. A comparison for each entry slows writes. */
-  #agreed: readonly unknown[] = [];
+  /**
+   * The inputs of the host's report when the log last matched it. While they stay the same, the report is not compared
+   * again, because doing that for each log entry slows writes.
+   */
+  #lastReportInputs: readonly unknown[] = [];
   #kept: { readonly atMs: number; readonly sources: ClusterSources | undefined } | undefined;
 
   constructor(host: WorkerHost<'driver'>, find: FindWorker) {
@@ -224,7 +228,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     for (const command of deviceReleases(turn)) this.host.offer(`${command.type}/${command.name}`, command);
   }
 
-  /** Asks once for each lease, so a failed attempt is repeated with the next renewal. */
+  /** Asks the driver to thaw VMs, once for each lease. So a failed attempt is repeated with the next renewal. */
   #thaw(names: readonly string[], untilMs: number): void {
     if (names.length + this.#thawing.size === 0) return;
     const before = this.#thawing;
@@ -251,6 +255,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     this.wake();
   }
 
+  /** Proposes a `hostReport` if the host's addresses, settings or facts differ from the state. */
   #reportHost(
     state: ClusterState,
     observed: readonly ObservedVm[] | null,
@@ -259,7 +264,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   ): void {
     const host = state.host(this.host.id);
     if (host === undefined || this.#info === null || state.cluster === undefined) return;
-    const others = this.#others(observed) ?? host.facts?.others;
+    const others = this.#leftovers(observed) ?? host.facts?.others;
     const { commandFormat } = state.cluster;
     const measured = this.#info.facts.pools && this.#volumes.poolFacts(this.#info.facts.pools, host, wallMs);
     const pools = measured?.map((pool) => factsInForce(state, pool));
@@ -270,7 +275,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     const isPlain = pools === undefined && unrecorded === undefined && typeof others !== 'object';
     const found = isPlain ? others : JSON.stringify([others, pools, unrecorded]);
     const from = [host, this.#info, this.#networks.facts, commandFormat, isBroken, problem, found];
-    if (from.every((part, at) => part === this.#agreed[at])) return;
+    if (from.every((part, at) => part === this.#lastReportInputs[at])) return;
     // A restart of n3xd must not make the host lose its trunk, its bridges or its fencing watchdog for a moment.
     const { trunk, bridges, blockedNetworks } = host.facts ?? {};
     const fence = isBroken ? { works: false, message: problem ?? '' } : (this.#info.facts.fence ?? host.facts?.fence);
@@ -290,12 +295,12 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     };
     const info = { ...this.#info, facts };
     const report = selfReport(host, info, commandFormat);
-    if (report === undefined) this.#agreed = from;
+    if (report === undefined) this.#lastReportInputs = from;
     else this.host.offer('hostReport', report);
   }
 
   /** Leftovers of other clusters and hosts on this host's disks; undefined until everything was examined. */
-  #others(observed: readonly ObservedVm[] | null): HostFacts['others'] | 'none' {
+  #leftovers(observed: readonly ObservedVm[] | null): HostFacts['others'] | 'none' {
     const volumes = this.#volumes.others;
     if (observed === null || volumes === null) return undefined;
     const vms = observed.filter(({ leftBy }) => leftBy !== undefined).map(({ name }) => name.slice(0, 64));
@@ -317,6 +322,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     return new Map(found?.map((one) => [one.managed?.uid, one]));
   }
 
+  /** Tells the driver which VMs to watch, if that has changed. */
   #watch(state: ClusterState): void {
     const vms: Watched[] = [];
     const stopping = this.#stopping();

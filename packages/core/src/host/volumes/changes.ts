@@ -26,7 +26,10 @@ export interface ChangeInput {
   readonly failure?: (uid: string) => ActionFailure | undefined;
 }
 
-/** Whether a snapshot with an earlier size is still to be taken. It must not be larger than the log says. */
+/**
+ * Whether a snapshot that was requested at a smaller size is still to be taken. Growth must wait for it, or the
+ * snapshot would be larger than the log says.
+ */
 export function hasSmallerPending(state: ClusterState, volume: VmVolume): boolean {
   return snapshotsOf(state, volume).some(
     (one) => isPending(one) && one.parts.some(({ uid, sizeMib }) => uid === volume.uid && sizeMib < volume.sizeMib),
@@ -79,7 +82,8 @@ function grow(input: ChangeInput, { actions, reports }: ChangeSteps, { uid, size
   if (has === undefined || volume?.place?.hostId !== hostId || volume.origin !== undefined) return;
   // An image must not change while another host copies it.
   if (vm?.moving !== undefined || ('kind' in volume && (volume.moving ?? volume.deleting) !== undefined)) return;
-  // A recovery has lost the entry that grew the volume. With the old size in the state, backups would be cut short.
+  // A recovery has lost the entry that grew the volume, so report the real size. With the old size in the state,
+  // backups would be truncated.
   if (has > volume.sizeMib && volume.mirror === undefined && isBeforeRecovery(state, madeAt(uid))) {
     if (inForce(state, 5)) reports.push({ type: 'volumeGrown', hostId, uid, sizeMib: has });
     return;

@@ -62,7 +62,7 @@ export function hostVolume({ uid, name, pool, sizeMib, fsType, declared }: HostV
   return { uid, name, pool, sizeMib, fsType, ...(declared && { declared }) };
 }
 
-/** The copy to turn into the volume, if the log has confirmed it and it has not been done yet. */
+/** Returns the complete copy that the log has confirmed, and that must still be turned into the volume. */
 export function copyToAccept(
   { uid, place }: Pick<VmVolume, 'uid' | 'place'>,
   hostId: number,
@@ -84,14 +84,18 @@ interface Moved {
   readonly isReported: (problem: string) => boolean;
 }
 
-/** News about a move. */
-type News =
+/** The result or the progress of a move's copies. */
+type CopyStatus =
   | { readonly type: 'whole'; readonly volumes: readonly { readonly uid: string; readonly epoch: number }[] }
   | { readonly type: 'failed'; readonly failure: string }
   | { readonly type: 'copying'; readonly copiedBytes: number; readonly problem?: string };
 
-/** The news to report about one move; undefined when there are none. */
-function newsOf(input: CopyInput, moved: Moved, wanted: readonly { readonly uid: string }[]): News | undefined {
+/** Returns what to report about one move; undefined when there is nothing new. */
+function statusToReport(
+  input: CopyInput,
+  moved: Moved,
+  wanted: readonly { readonly uid: string }[],
+): CopyStatus | undefined {
   const { copies, trouble, mayReportProgress } = input;
   const whole: { uid: string; epoch: number }[] = [];
   let copiedBytes = 0;
@@ -124,7 +128,7 @@ function vmMoveReport(input: CopyInput, vm: Vm, move: Move, wanted: readonly VmV
     copiedBytes: move.copiedBytes ?? 0,
     isReported: (problem: string) => vm.status.message.includes(problem),
   };
-  const news = newsOf(input, moved, wanted);
+  const news = statusToReport(input, moved, wanted);
   const base = { hostId: input.hostId, name, uid, index: move.index } as const;
   switch (news?.type) {
     case undefined:
@@ -148,7 +152,7 @@ function volumeMoveReport(input: CopyInput, volume: StoredVolume, move: VolumeMo
     copiedBytes: move.copiedBytes ?? 0,
     isReported: (problem: string) => move.problem === problem,
   };
-  const news = newsOf(input, moved, [volume]);
+  const news = statusToReport(input, moved, [volume]);
   const base = { hostId: input.hostId, uid, index: move.index } as const;
   switch (news?.type) {
     case undefined:

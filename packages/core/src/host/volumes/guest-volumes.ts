@@ -1,6 +1,7 @@
 /**
- * Compares the volumes that the guests of a host use with the state. They differ in ordinary work too, for example between
- * a restore and the next start. So a difference counts only with proof that a recovery has lost a change. Pure.
+ * Compares the volumes that a host's guests use with the state, to find "lost changes": log entries that a recovery of
+ * the cluster has lost. The two also differ in ordinary work, for example between a restore and the next start. So a
+ * difference counts only with proof of such a loss. Pure.
  */
 import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
@@ -26,10 +27,10 @@ export interface HostGuests {
   readonly observed: readonly ObservedVm[];
 }
 
-/** The same, with its volumes. */
+/** A host with its guests and its volumes. */
 export interface HostDisks extends HostGuests {
   readonly volumes: {
-    /** By uid; null before the first look. */
+    /** By uid; null before the first observation. */
     readonly observed: ReadonlyMap<string, ObservedVolume> | null;
     readonly failed?: FoundVolumes['failed'] | undefined;
     readonly unreadable?: FoundVolumes['unreadable'] | undefined;
@@ -55,7 +56,8 @@ function volumesOf({ state, volumes }: HostDisks, vm: Vm, guest: Guest): GuestVo
   const seesOpen = guest.volumes?.some(({ isOpen }) => isOpen) === true;
   const all = (guest.volumes ?? []).flatMap(({ uid, name, isOpen, declared }) => {
     const recorded = volumeOf(state, uid);
-    // Earlier builds left the links of detached volumes. Only the TPM is open in another process.
+    // Earlier versions of n3xd left the links of detached volumes behind. Only the TPM's volume is open in another
+    // process.
     const isOldLink = seesOpen && !isOpen && name !== TPM_VOLUME.name && recorded?.vm?.uid !== vm.uid;
     if (recorded !== undefined && isOldLink) return [];
     const known = recorded?.volume ?? volumes.observed?.get(uid);
@@ -67,7 +69,7 @@ function volumesOf({ state, volumes }: HostDisks, vm: Vm, guest: Guest): GuestVo
   return all.sort((a, b) => madeAt(a.uid) - madeAt(b.uid)).slice(0, VOLUMES_MAX);
 }
 
-/** Whether a guest has written to one of its volumes here, after a move that is lost. */
+/** Whether a guest has written to one of its volumes here, after a move that a recovery has lost. */
 function hasMovedHere({ state, hostId, volumes }: HostDisks, used: readonly GuestVolume[]): boolean {
   return used.some(({ uid }) => {
     const place = volumeOf(state, uid)?.volume.place;
@@ -77,7 +79,7 @@ function hasMovedHere({ state, hostId, volumes }: HostDisks, used: readonly Gues
   });
 }
 
-/** Whether a guest belongs to the VM's assignment, or to a later assignment to this host that is lost. */
+/** Whether a guest belongs to the VM's assignment, or to a later assignment to this host that a recovery has lost. */
 export function isAssigned({ state, hostId }: HostGuests, { assignment }: Vm, { managed }: ObservedVm): boolean {
   if (assignment?.hostId !== hostId || managed === undefined) return false;
   return (
@@ -86,13 +88,24 @@ export function isAssigned({ state, hostId }: HostGuests, { assignment }: Vm, { 
   );
 }
 
-function differs(host: HostDisks, vm: Vm, guest: Guest, used: readonly GuestVolume[], isStartLost: boolean): boolean {
+/**
+ * Whether a lost change has left the guest with other volumes than the state records. `isStartLost` means that the
+ * guest was started at a generation that the state does not have.
+ */
+function volumesDiffer(
+  host: HostDisks,
+  vm: Vm,
+  guest: Guest,
+  used: readonly GuestVolume[],
+  isStartLost: boolean,
+): boolean {
   if (guest.volumes === undefined || vm.spec.disposable === true) return false;
   if (used.some(({ uid }) => isUnrecorded(host.state, uid))) return true;
   if (hasMovedHere(host, used)) return true;
   const recorded = vmVolumes(vm).filter(({ mirror }) => mirror === undefined);
   const extra = used.filter(({ uid }) => !recorded.some((one) => one.uid === uid));
-  // A volume that has come here since the recovery was not missed by a start before it.
+  // Only volumes that were placed before the recovery count. A start before the recovery could not have used a later
+  // one.
   const lacksOne = recorded.some(
     ({ uid, place }) => isBeforeRecovery(host.state, place?.since ?? 0) && !used.some((one) => one.uid === uid),
   );
@@ -109,11 +122,12 @@ function lostChangesOf(host: HostDisks, vm: Vm, guest: Guest): LostChanges | und
   const { builtGeneration, startedGeneration = 0, restarts } = guest.managed;
   const isReported = startedGeneration <= (vm.lostGeneration ?? 0);
   if (!isReported && guest.volumes?.some(({ uid }) => isUnrecorded(state, uid) && isUnread(uid))) return 'unsure';
-  // A higher counter is proof only where the state then catches up with it.
+  // A higher counter is proof only if the report makes the state catch up with it. That needs the assigned host, and
+  // command format 7.
   const catchesUp = vm.assignment?.hostId === hostId && inForce(state, 7);
   const isAhead = Math.max(builtGeneration, startedGeneration) > vm.generation || restarts > vm.restarts;
   const used = volumesOf(host, vm, guest);
-  const isDifferent = differs(host, vm, guest, used, catchesUp && startedGeneration > vm.generation);
+  const isDifferent = volumesDiffer(host, vm, guest, used, catchesUp && startedGeneration > vm.generation);
   if (!isDifferent && !(catchesUp && isAhead)) return undefined;
   return {
     type: 'vmChangesLost',
@@ -144,7 +158,9 @@ export function lostChanges(host: HostDisks): ReadonlyMap<string, LostChanges> {
   return all;
 }
 
-/** Why only another guest than the guest of `vm` may use a volume, with the way out. Undefined when it is free. */
+/**
+ * Returns why a volume is reserved for a guest other than that of `vm`, and how to free it. Undefined when it is free.
+ */
 export function inUseProblem(host: HostGuests, uid: string, vm: Vm | undefined): string | undefined {
   const { state, hostId } = host;
   const user = host.observed.find((guest) => {
@@ -174,7 +190,10 @@ export function wrongDiskProblem(host: HostDisks, uid: string): string | undefin
   return inUseProblem(host, uid, vm);
 }
 
-/** The volumes and microVMs from a lost time that belong to no VM of the state. Undefined if there are none. */
+/**
+ * Lists the volumes and microVMs whose creation a recovery has lost, and that belong to no VM of the state. Undefined
+ * if there are none.
+ */
 export function unrecordedOn(host: HostDisks): HostFacts['unrecorded'] {
   const { state, observed } = host;
   if (state.cluster?.recoveries === undefined) return undefined;

@@ -1,8 +1,9 @@
 /**
  * Moves volumes between the pools of this host. Pure.
  *
- * The image in the old pool is the volume until the driver's `switch` has renamed the copy, and the new one from then on. Only
- * the step `switch` of the log allows that rename. No VM starts in that step, and only this host can end it.
+ * The image in the old pool is the volume until the driver's `switch` action renames the copy. From then on, the copy
+ * is the volume. That rename is allowed only while the log has the move in its step `switch`. No VM starts in that
+ * step, and only this host can end it.
  */
 import { snapshotsOf } from '../../machine/snapshot/find.ts';
 import { canBeTaken } from '../../machine/snapshot/keeping.ts';
@@ -20,7 +21,7 @@ import type { FoundVolumes, ObservedVolume, PoolWriter, VolumeAction } from '../
 import { type CopyInput, hostVolume } from './copies.ts';
 import type { TransferInput } from './transfer.ts';
 
-/** A move fails after so many attempts to copy. Each one begins anew. */
+/** A move fails after this many attempts to copy. Each attempt starts from the beginning. */
 const ATTEMPTS_MAX = 4;
 
 /** Reports about moves between pools. */
@@ -30,7 +31,7 @@ export type PoolMoveCommand = VolumeCommand<'volumePoolCopy' | 'volumePoolMoved'
 export interface PoolMoveFacts {
   /** Null before the first observation. */
   readonly guests: readonly ObservedVm[] | null;
-  /** This host's further images of the volumes in `observed`. */
+  /** The other images on this host that have the uid of a volume in `observed`. */
   readonly twins: readonly ObservedVolume[];
   /** Whether an action on a volume is in progress. */
   isRunning(uid: string): boolean;
@@ -49,7 +50,7 @@ interface Moving {
   readonly move: PoolMove;
 }
 
-/** The one of two images with the same uid that is the volume. */
+/** Chooses which of two images with the same uid is the volume. */
 export function trueImage(state: ClusterState, one: ObservedVolume, other: ObservedVolume): ObservedVolume {
   const volume = volumeOf(state, one.uid)?.volume;
   const rank = (image: ObservedVolume): number =>
@@ -57,7 +58,10 @@ export function trueImage(state: ClusterState, one: ObservedVolume, other: Obser
   return (rank(one) - rank(other) || (one.move ?? 0) - (other.move ?? 0)) > 0 ? one : other;
 }
 
-/** Who writes to a volume: its guest, or nobody. Undefined while a guest starts, stops or is frozen. */
+/**
+ * Returns the guest that writes to a volume, or an empty object if none does. Undefined while a guest starts, stops or
+ * is frozen.
+ */
 function writerOf({ state, hostId, guests }: Input, { volume, vm }: Moving): { guest?: PoolWriter } | undefined {
   if (guests === null) return undefined;
   const isOfVm = ({ managed }: ObservedVm): boolean => vm !== undefined && managed?.uid === vm.uid;
@@ -85,8 +89,8 @@ function poolProblem({ state, hostId, failed }: Input, pool: string): string | u
   return failure && `the pool ${pool} has failed: ${failure.message}`;
 }
 
-/** Why the copy cannot go on. */
-function obstacleOf(input: Input, { volume, move }: Moving): string | undefined {
+/** Returns why the copy must fail, if it must. */
+function copyFailureOf(input: Input, { volume, move }: Moving): string | undefined {
   if ('deleting' in volume) return 'it is being deleted';
   const found = input.observed.get(volume.uid);
   const trouble = input.trouble(volume.uid, move.index);
@@ -102,7 +106,7 @@ function obstacleOf(input: Input, { volume, move }: Moving): string | undefined 
 function copyStep(input: Input, moving: Moving): Step {
   const { volume, move } = moving;
   const { uid } = volume;
-  const obstacle = obstacleOf(input, moving);
+  const obstacle = copyFailureOf(input, moving);
   if (obstacle !== undefined) return { news: 'failed', failure: obstacle.slice(0, 256) };
   const copy = input.copies.get(uid);
   // The copy of an earlier move is discarded first.
@@ -132,7 +136,9 @@ function switchStep(input: Input, moving: Moving): Step {
   return { type: 'discard', volume: { uid, pool: move.pool } };
 }
 
-/** Whether the volume has left an image for another pool, and the log knows that. */
+/**
+ * Whether `old` is an image that the volume left behind when it moved to another pool, and the log knows of that move.
+ */
 function isSuperseded({ state, hostId, observed }: Input, old: ObservedVolume): boolean {
   const volume = volumeOf(state, old.uid)?.volume;
   const found = observed.get(old.uid);

@@ -75,15 +75,18 @@ function isLeftOver(state: ClusterState, hostId: number, found: ObservedVolume):
 }
 
 /**
- * Whether the source of a copy may be the newest version known to be good. That is so until a VM has run with the copy.
- * For a volume that was copied without a VM, it is so until the new host has found it.
+ * Whether the source of a copy may still be the newest version that is known to be good. It is until a VM has run with
+ * the copy or, for a volume that was copied without a VM, until the new host has found the copy.
  */
 function isNewestKnown({ volume, vm }: NonNullable<ReturnType<typeof volumeOf>>): boolean {
   if (volume.place?.alone === true && volume.usedBytes !== undefined && !volume.missing) return false;
   return vm === undefined ? !('deleting' in volume && volume.deleting === true) : !hasRunWithCopy(vm);
 }
 
-/** Whether a live migration has the volume on this host. Its receiver may open the copy again, so even its name must stay. */
+/**
+ * Whether a live migration is bringing the volume to this host. The receiving QEMU may reopen the copy, so not even its
+ * name may change.
+ */
 function isReceived(state: ClusterState, hostId: number, uid: string): boolean {
   const vm = volumeOf(state, uid)?.vm;
   return vm !== undefined && (streamOf(vm)?.targetId === hostId || isArriving(vm));
@@ -101,7 +104,7 @@ export function reconcileVolumes(input: VolumeInput): VolumeReconciliation {
   removeDeleted(input, steps);
   removeCopySources(input, steps);
   restoreAndGrow(input, steps);
-  steps.proposals.push(...usage(input));
+  steps.proposals.push(...usageReports(input));
   removeLeftOvers(input, steps);
   const actions = firstPerVolume(steps.actions).filter(({ volume }) => !isReceived(state, hostId, volume.uid));
   return { actions, proposals: steps.proposals };
@@ -147,7 +150,10 @@ function moveBetweenPools(input: VolumeInput, steps: VolumeReconciliation): void
   for (const command of reports) steps.proposals.push({ key: `${command.type}/${command.uid}`, command });
 }
 
-/** The image of a volume. An old one may be left in a pool that the volume has moved out of. */
+/**
+ * Returns the volume with the pool in which its image was found. An old image may be left in a pool that the volume has
+ * moved out of.
+ */
 function imageOf({ observed }: VolumeInput, volume: HostVolume): HostVolume {
   return { ...hostVolume(volume), pool: observed.get(volume.uid)?.pool ?? volume.pool };
 }
@@ -210,7 +216,10 @@ function reportRemoved(
   steps.proposals.push({ key: `volumeRemoved/${uid}`, command: { type: 'volumeRemoved', hostId, uid } });
 }
 
-/** Volumes that have gone from this host. Only resting VMs count: other volumes may be newer than the last look. */
+/**
+ * Yields a report for each volume that has vanished from this host. Only stopped and failed VMs count, because other
+ * volumes may be newer than the last observation.
+ */
 function* newlyMissing(input: VolumeInput): Generator<Report> {
   const { state, hostId, copies, failed = [] } = input;
   const host = state.host(hostId);
@@ -225,7 +234,7 @@ function* newlyMissing(input: VolumeInput): Generator<Report> {
   }
 }
 
-/** Missing volumes whose image is back, although the host cannot use it yet. */
+/** Yields a report for each missing volume whose image is back, although the host cannot read it yet. */
 function* backUnreadable({ state, hostId, unreadable = [] }: VolumeInput): Generator<Report> {
   for (const uid of unreadable) {
     const volume = volumeOf(state, uid)?.volume;
@@ -233,8 +242,8 @@ function* backUnreadable({ state, hostId, unreadable = [] }: VolumeInput): Gener
   }
 }
 
-/** The reports about volumes on this host. */
-function usage(input: VolumeInput): VolumeProposal[] {
+/** Returns the reports about the volumes on this host: disk usage, last writer, and whether they are missing. */
+function usageReports(input: VolumeInput): VolumeProposal[] {
   const { state, hostId, observed, mayReport } = input;
   const reports = [...newlyMissing(input), ...backUnreadable(input)];
   for (const { uid, epoch, usedBytes, isNearlyFull } of observed.values()) {

@@ -43,25 +43,36 @@ export function servedVolume(host: ServingHost, readerId: number, { uid, move }:
   const found = volumeOf(host.state, uid);
   if (found === undefined) return { ok: false, message: `volume ${uid} is not known here` };
   const { volume, vm } = found;
-  const why = vm === undefined ? ofNoVm(host, readerId, volume, move) : ofVm(host, readerId, volume, vm, move);
+  const why =
+    vm === undefined
+      ? detachedRefusal(host, readerId, volume, move)
+      : attachedRefusal(host, readerId, volume, vm, move);
   const message = why ?? inUseProblem({ ...host, observed: host.observed ?? [] }, uid, vm);
   return message === undefined ? { ok: true, volume: hostVolume(volume) } : { ok: false, message };
 }
 
-function notTo(uid: string, readerId: number): string {
+function notMovingText(uid: string, readerId: number): string {
   return `volume ${uid} does not move to host ${readerId}`;
 }
 
-function ofVm({ hostId }: ServingHost, readerId: number, { uid }: VmVolume | StoredVolume, vm: Vm, move: number) {
+function attachedRefusal(
+  { hostId }: ServingHost,
+  readerId: number,
+  { uid }: VmVolume | StoredVolume,
+  vm: Vm,
+  move: number,
+) {
   const now = moveOf(vm);
-  if (vm.assignment?.hostId !== hostId || now?.index !== move || now.targetId !== readerId) return notTo(uid, readerId);
+  if (vm.assignment?.hostId !== hostId || now?.index !== move || now.targetId !== readerId)
+    return notMovingText(uid, readerId);
   return now.step === 'copy' ? undefined : `VM ${vm.name}, which has volume ${uid}, may still be running`;
 }
 
-function ofNoVm(host: ServingHost, readerId: number, volume: VmVolume | StoredVolume, move: number) {
+function detachedRefusal(host: ServingHost, readerId: number, volume: VmVolume | StoredVolume, move: number) {
   const { uid, place } = volume;
   const now = 'moving' in volume ? volume.moving : undefined;
-  if (place?.hostId !== host.hostId || now?.index !== move || now.targetId !== readerId) return notTo(uid, readerId);
+  if (place?.hostId !== host.hostId || now?.index !== move || now.targetId !== readerId)
+    return notMovingText(uid, readerId);
   if (host.observed === null) return `this host has not checked yet whether anybody writes to volume ${uid}`;
   const writer = host.observed.find((vm) => isStray(host, vm));
   return (

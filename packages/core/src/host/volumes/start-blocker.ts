@@ -1,7 +1,7 @@
 /**
- * Decides whether a VM may start with the volumes on its host. If an image is missing, a runner creates a new, empty
- * one. So a VM starts only after each volume was found, its creation is in the log, and it has the stamp of its last
- * writer.
+ * Decides whether a VM may start with the volumes on its host. If an image is missing, a runner would create a new,
+ * empty one. So a VM starts only after each volume was found, its creation is in the log, and its image is stamped with
+ * the epoch of its last writer.
  */
 
 import { restoreAdvice } from '../../machine/backup/record.ts';
@@ -17,7 +17,7 @@ import { type HostGuests, inUseProblem } from './guest-volumes.ts';
 
 /** The volumes of this host, as the reconciler of VMs sees them. */
 export interface VolumeView {
-  /** By uid; null before the first look. */
+  /** By uid; null before the first observation. */
   readonly observed: ReadonlyMap<string, ObservedVolume> | null;
   /** Copies that are not volumes yet, by uid. */
   readonly copies: ReadonlyMap<string, ObservedCopy>;
@@ -43,7 +43,7 @@ export interface VolumeProblem extends StartBlocker {
   readonly reason: 'VolumeMissing' | 'VolumeStale';
 }
 
-function wayOut(vm: string, volume: string): string {
+function recreateAdvice(vm: string, volume: string): string {
   return `to start with an empty one, stop the VM and run n3xctl vm recreate-volumes ${vm} --volume ${volume}`;
 }
 
@@ -56,11 +56,11 @@ export function volumeProblem(
 ): VolumeProblem | undefined {
   const { uid, name, writer } = volume;
   if (found === undefined) {
-    const message = `volume ${name} (${uid}) is missing on ${host}, which should have its data: bring its disk back, or, ${wayOut(vm, name)}`;
+    const message = `volume ${name} (${uid}) is missing on ${host}, which should have its data: bring its disk back, or, ${recreateAdvice(vm, name)}`;
     return { phase: 'failed', reason: 'VolumeMissing', message };
   }
   if (found.epoch < writer) {
-    const message = `volume ${name} (${uid}) on ${host} is outdated: it was last written at epoch ${found.epoch}, but its newest data is from ${writer}. Bring that back, or, ${wayOut(vm, name)}`;
+    const message = `volume ${name} (${uid}) on ${host} is outdated: it was last written at epoch ${found.epoch}, but its newest data is from ${writer}. Bring that back, or, ${recreateAdvice(vm, name)}`;
     return { phase: 'failed', reason: 'VolumeStale', message };
   }
   return undefined;
@@ -71,7 +71,7 @@ export function originBlocker(state: ClusterState, vm: Vm, volume: VmVolume): St
   if (volume.origin === undefined) return undefined;
   const gone = originProblem(state, volume);
   if (gone !== undefined) {
-    const message = `volume ${volume.name} cannot be restored, because ${gone}, or, ${wayOut(vm.name, volume.name)}`;
+    const message = `volume ${volume.name} cannot be restored, because ${gone}, or, ${recreateAdvice(vm.name, volume.name)}`;
     return { phase: 'failed', reason: 'RestoreFailed', message };
   }
   if (volume.problem !== undefined) return { phase: 'failed', reason: 'RestoreFailed', message: volume.problem };
@@ -111,7 +111,7 @@ function blockerOf(
     if (failure !== undefined) return { phase: 'failed', reason: failure.reason, message: failure.message };
     return { phase: 'building', reason: 'CreatingVolumes', message: `creates its volume ${volume.name}` };
   }
-  // A release that the log has given up may still be writing to the VM's directory.
+  // A `release` action that the log has abandoned may still be writing to the VM's directory.
   if (
     volume.declared !== undefined &&
     (volume.origin ?? volume.poolMove) === undefined &&
@@ -142,11 +142,11 @@ function blockerOf(
   const found = image?.pool === volume.pool ? image : undefined;
   const failed = view.failed?.find(({ pool }) => pool === volume.pool);
   if (found === undefined && failed !== undefined) {
-    const message = `volume ${volume.name} (${volume.uid}) is in the pool ${volume.pool} of ${place.host}, which has failed: ${failed.message}. Bring it back, or, ${wayOut(vm.name, volume.name)}`;
+    const message = `volume ${volume.name} (${volume.uid}) is in the pool ${volume.pool} of ${place.host}, which has failed: ${failed.message}. Bring it back, or, ${recreateAdvice(vm.name, volume.name)}`;
     return { phase: 'failed', reason: 'VolumeMissing', message };
   }
   if (found === undefined && view.unreadable?.includes(volume.uid) === true) {
-    const message = `volume ${volume.name} (${volume.uid}) is in the pool ${volume.pool} of ${place.host}, but its stamp.json is gone, or a file cannot be read. Repair that, or, ${wayOut(vm.name, volume.name)}`;
+    const message = `volume ${volume.name} (${volume.uid}) is in the pool ${volume.pool} of ${place.host}, but its stamp.json is gone, or a file cannot be read. Repair that, or, ${recreateAdvice(vm.name, volume.name)}`;
     return { phase: 'failed', reason: 'VolumeMissing', message };
   }
   // The guest sees the size of a disk when it boots. If the disk cannot grow, it boots with the old size.

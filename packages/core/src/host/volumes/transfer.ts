@@ -1,4 +1,4 @@
-/** Takes the data of a stopped guest over into volumes, or gives it back. Pure. */
+/** Transfers the data of a stopped guest from its directory into volumes (`adopt`), or back (`release`). Pure. */
 import type { VolumeCommand } from '../../machine/volume/commands.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { TRANSFERRING, type VmVolume, type VolumeTransfer } from '../../model/volume/volume.ts';
@@ -24,8 +24,9 @@ function isDone({ observed }: TransferInput, { type, index }: VolumeTransfer, { 
 }
 
 /**
- * One volume is transferred at a time, and the first failure ends the transfer, because the guest waits. Undefined until
- * the log has the host's word that the guest is stopped for this transfer.
+ * Returns the next step of a VM's transfer. One volume is transferred at a time, and the first failure ends the
+ * transfer, because the guest is waiting. Undefined until the log has the host's report that the guest is stopped for
+ * this transfer.
  */
 export function transferStep(input: TransferInput, vm: Vm): TransferStep | undefined {
   const { hostId, observed, copies } = input;

@@ -34,7 +34,7 @@ const REPORT_LATE_MS = 600_000;
 /** Shortest time in ms between two progress reports of a copy. */
 const PROGRESS_REPORT_MS = 5_000;
 
-/** A failure in one move says nothing about the next move, and one with a size nothing about another size. */
+/** Returns the key under which attempts are counted, so that a failure does not delay another move or another size. */
 function purposeOf(action: VolumeAction): string {
   if (action.type === 'create' || action.type === 'grow') return `${action.type}/${action.volume.sizeMib}`;
   if (action.type === 'release') return `release/${action.transfer}`;
@@ -45,7 +45,9 @@ function purposeOf(action: VolumeAction): string {
 /** One action at a time for each volume. */
 export class VolumeWorker extends Worker<'volumes', VolumeAction> implements VolumeView {
   readonly #attempts = new Attempts<Omit<CopyTrouble, 'attempts'>>();
-  /** Actions that have just succeeded. If the next look does not show their effect, they must not repeat at once. */
+  /**
+   * Actions that have just succeeded. They must not repeat at once if the next observation does not show their effect.
+   */
   readonly #successes = new Attempts<object>();
   readonly #reportedMs = new Map<string, number>();
   /** When progress was last reported, by uid of the moving VM or volume. */
@@ -54,12 +56,12 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
   readonly #copied = new Map<string, number>();
   /** Everything on the disks, whoever left it; null before the first observation. */
   #found: FoundVolumes | null = null;
-  /** The part that belongs to this host. */
+  /** The found volumes that belong to this host, by uid. */
   #observed: ReadonlyMap<string, ObservedVolume> | null = null;
   #copies: ReadonlyMap<string, ObservedCopy> = new Map();
   #guests: readonly ObservedVm[] | null = null;
   #others: number | null = null;
-  /** Without a quorum it only finds the volumes, for the VMs that start again. */
+  /** Without a quorum, the worker only observes the volumes, which restarting VMs need. */
   protected override readonly schedule: Schedule = { runsAlone: true };
 
   get observed(): ReadonlyMap<string, ObservedVolume> | null {
@@ -83,13 +85,19 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
     return this.#found?.unreadable;
   }
 
-  /** The guests and volumes of this host. Undefined if the cluster was recovered, and the first look is still to come. */
+  /**
+   * The guests and volumes of this host. Undefined if the cluster has ever been recovered and the first observation is
+   * still to come.
+   */
   disks(state: ClusterState): HostDisks | undefined {
     if (state.cluster?.recoveries !== undefined && (this.#guests === null || this.#observed === null)) return undefined;
     return { state, hostId: this.host.id, observed: this.#guests ?? [], volumes: this };
   }
 
-  /** The facts of the host's pools, brought up to date. Until the first look, a failure that the log knows stays. */
+  /**
+   * Updates the facts of the host's pools from the last observation. Before the first observation, a failure that the
+   * log knows stays.
+   */
   poolFacts(atStart: readonly PoolFacts[], host: Host, wallMs: number): PoolFacts[] {
     return atStart.map((old) => {
       const facts = this.#found?.measured?.find(({ name }) => name === old.name) ?? old;
@@ -199,7 +207,7 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
     this.#forget(state);
   }
 
-  /** After a recovery, the log may delete a volume that a guest has. */
+  /** Whether a guest still uses the volume. After a recovery, the log may delete such a volume. */
   #isInUse(state: ClusterState, uid: string): boolean {
     if (state.cluster?.recoveries === undefined) return false;
     const disks = this.disks(state);

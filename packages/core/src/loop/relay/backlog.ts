@@ -1,16 +1,19 @@
-/** Tells from which backlog on a snapshot brings an agent up to date much sooner than the log. */
+/** Decides when an agent is so far behind that a snapshot brings it up to date much sooner than the log. */
 
 import type { LogIndex } from '../../raft/types.ts';
 import type { RelayParts } from './parts.ts';
 
-/** The entries must have so many times the bytes of the state, because a snapshot leaves a gap in the agent's audit log. */
+/**
+ * The missing entries must be this many times the size of the state, because a snapshot leaves a gap in the agent's
+ * audit log.
+ */
 const FACTOR = 2;
-/** A larger state is not measured to its end, because that would hold up leases. It never replaces the log. */
+/** Measuring stops at this size, because it would delay leases. For a larger state, the log is always preferred. */
 const STATE_BYTES_MAX = 2 * 1024 * 1024;
 /** Time in ms for which one measurement counts. */
 const KEPT_MS = 10_000;
 
-/** The backlogs of one relay. */
+/** Caches, for one relay, the index below which a snapshot is preferred. */
 export class Backlog {
   readonly #parts: Pick<RelayParts, 'consensus' | 'state'>;
   #measuredMs = Number.NEGATIVE_INFINITY;
@@ -20,7 +23,7 @@ export class Backlog {
     this.#parts = parts;
   }
 
-  /** A snapshot is better for an agent that lacks the entry with this index. */
+  /** Returns the index below which an agent's backlog is long. An agent that lacks this entry should get a snapshot. */
   longBefore(nowMs: number): LogIndex {
     if (nowMs - this.#measuredMs >= KEPT_MS) {
       this.#measuredMs = nowMs;

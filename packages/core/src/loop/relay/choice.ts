@@ -1,6 +1,6 @@
 /**
- * Chooses the relay of an agent. The agent also stays connected to a spare, because no server could take hundreds of new
- * connections within the rest of a lease.
+ * Chooses the relay of an agent. The agent also stays connected to a spare relay, because after a failure no server
+ * could accept hundreds of new connections before the leases end.
  */
 
 import { recordHash } from '../../machine/state/record-hash.ts';
@@ -46,7 +46,10 @@ export class RelayChoice {
     this.#failedMs.delete(id);
   }
 
-  /** A relay has confirmed a heartbeat after the next was due. Only a trial of the spare shows whose link is slow. */
+  /**
+   * Switches to the spare after a relay has confirmed a heartbeat later than the next was due. Only trying the spare
+   * shows whose link is slow.
+   */
   answeredLate(id: NodeId, view: RelayView): void {
     const spare = this.linked.find(
       (one) => one !== id && one !== view.leader && view.connected.has(one) && !this.#hasFailed(one, view),
@@ -72,14 +75,17 @@ export class RelayChoice {
     if (this.linked.length < relays.length) this.linked = relays;
   }
 
-  /** Stops dialling, until the next review or failure. But the leader alone is not enough. */
+  /**
+   * Stops dialling unconnected relays, until the next review or failure. If that leaves only the leader, one other
+   * relay is still dialled.
+   */
   keepConnected(view: RelayView): void {
     const kept = this.linked.filter((id) => id === this.relay || view.connected.has(id));
     const others = this.#ranked(view).filter((id) => id !== view.leader && view.isReachable(id));
     this.linked = kept.some((id) => id !== view.leader) ? kept : [...kept, ...others.slice(0, 1)];
   }
 
-  /** Moves towards the two best relays. It gives up no connection before both are there. */
+  /** Moves towards the two best relays. No connection is dropped before both are connected. */
   review(view: RelayView, linksAll = false): void {
     this.#noteUnconnected(view);
     const isOpen = (id: NodeId): boolean => view.connected.has(id);
@@ -102,7 +108,7 @@ export class RelayChoice {
     return nowMs - (this.#failedMs.get(id) ?? Number.NEGATIVE_INFINITY) < FAILED_MS;
   }
 
-  /** The relay with the latest failure comes last. */
+  /** Sorts relays so that the one with the latest failure comes last. */
   #byFailure(ids: readonly NodeId[]): NodeId[] {
     return ids.toSorted((a, b) => (this.#failedMs.get(a) ?? -1) - (this.#failedMs.get(b) ?? -1));
   }
@@ -118,8 +124,8 @@ export class RelayChoice {
   }
 
   /**
-   * The best comes first. The leader is the last of the working ones. Among the others, a spare prefers another zone than
-   * `relay` has, and then a hash spreads the agents.
+   * Sorts the relays, best first. The leader is the last of the working ones. Among the others, a spare should be in a
+   * different zone from `relay`, and then a hash spreads the agents.
    */
   #ranked(view: RelayView, relay = NONE): NodeId[] {
     const isNear = (id: NodeId): number => Number(view.zoneOf(id) === view.zoneOf(relay));

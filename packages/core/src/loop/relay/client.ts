@@ -17,19 +17,28 @@ import type { RelayParts } from './parts.ts';
 const BEAT_MS = 1_400;
 /** Time in ms between two messages to a spare relay, which show whether its connection still works. */
 export const SPARE_MS = 10_000;
-/** Longest wait in ms for a confirmation. */
+/** Maximum wait in ms for a confirmation. */
 const PATIENCE_MAX_MS = 10_000;
 /** Mean time between two reviews of the choice. It grows with the cluster, so that servers get new connections slowly. */
 const REVIEW_MS = { least: 2_000, perHost: 30 };
-/** Further time in ms after a review that dials. The next one takes a missing connection for a failure. */
+/**
+ * Extra time in ms before the next review while a relay is being dialled, because that review counts a missing
+ * connection as a failure.
+ */
 const DIAL_MS = 5_000;
-/** Quick confirmations in a row after which a late one may be the relay's fault. On a bad link, changes only do harm. */
+/**
+ * A late confirmation is blamed on the relay only after this many quick ones in a row. On a bad link, changing relays
+ * only does harm.
+ */
 const QUICK_BEATS = 2;
-/** A cluster so near the limit may soon have no relays. A distant agent could not dial the leader within its lease then. */
+/**
+ * Up to this multiple of `directHosts`, an agent connects to all relays. Such a cluster may soon shrink and use none,
+ * and a distant agent could not dial the leader within its lease then.
+ */
 const NEARLY_SMALL = 1.25;
-/** Time in ms between two ticks from which on this host itself has paused. */
+/** A gap of this many ms between two ticks means that this host itself has paused. */
 const PAUSE_MS = 400;
-/** Hosts from which on agents are a crowd: what all of them do together can overload a server. */
+/** From this many hosts, the agents are a "crowd": together they can overload a server. */
 const CROWD_HOSTS = 67;
 /** Maximum number of unconfirmed heartbeats that are remembered. */
 const BEATS_KEPT = 32;
@@ -37,7 +46,10 @@ const BEATS_KEPT = 32;
 /** One agent, for as long as it uses relays. Times are monotonic, in ms. */
 export class RelayClient {
   readonly choice: RelayChoice;
-  /** When it last had all entries that a relay had confirmed. Later proposals may be among the entries that it lacks. */
+  /**
+   * When this agent last had all entries that a relay had confirmed. Later proposals may be among the entries that it
+   * lacks.
+   */
   caughtUpMs: number;
   readonly #parts: RelayParts;
   readonly #connected: ReadonlySet<NodeId>;
@@ -59,10 +71,10 @@ export class RelayClient {
   #piece: { readonly index: LogIndex; readonly offset: number; readonly atMs: number } | undefined;
   #reviewMs: number | undefined;
   #spareMs = 0;
-  /** The relay that has got the last heartbeat, and the last index that it was told. */
+  /** The relay that got the last heartbeat, and the last applied index that was reported to it. */
   #reported = { relay: NONE, applied: 0 };
 
-  /** `connected` is live. `leader` is the host that this one has followed so far. */
+  /** The caller keeps `connected` up to date. `leader` is the leader that this host has followed so far. */
   constructor(parts: RelayParts, connected: ReadonlySet<NodeId>, leader: NodeId, nowMs: number) {
     this.#parts = parts;
     this.#connected = connected;
@@ -78,7 +90,10 @@ export class RelayClient {
     return this.isLost ? NONE : this.#leader;
   }
 
-  /** Like {@link leader}, but for longer. A lease outlasts that, and the first answer after an election must renew it. */
+  /**
+   * Like {@link leader}, but remembered twice as long. A lease outlasts that time, and the first answer after an
+   * election must renew it.
+   */
   get lastLeader(): NodeId {
     return this.#nowMs - this.#confirmedMs > 2 * CONTROL_OPTIONS.lostAfterMs ? NONE : this.#leader;
   }
@@ -88,7 +103,10 @@ export class RelayClient {
     return this.#nowMs - this.#confirmedMs > CONTROL_OPTIONS.lostAfterMs;
   }
 
-  /** Whether renewals go out only with heartbeats. Quicker retries of a crowd would multiply the work of a late relay. */
+  /**
+   * Whether the agents are a crowd. Renewals are then sent only with heartbeats, because quicker retries would multiply
+   * the work of a late relay.
+   */
   get isInCrowd(): boolean {
     return this.#parts.state().hostCount >= CROWD_HOSTS;
   }
@@ -104,13 +122,14 @@ export class RelayClient {
     if (!isOpen && id === this.choice.relay) this.choice.failed(this.#view);
     else this.choice.update(this.#view);
     if (!isOpen) return;
-    if (this.isLost && id === this.choice.relay) this.#makeWay();
-    if (id === this.choice.relay) this.#beginAgain();
+    if (this.isLost && id === this.choice.relay) this.#postponeSpare();
+    if (id === this.choice.relay) this.#restartHeartbeats();
     else this.#subscribe(id, { wants: 'nothing' });
   }
 
   tick(nowMs: number): void {
-    // After a pause, timers run before input is read, so the confirmation may be here already. That excuses only one tick in a row.
+    // After a pause, timers run before input is read, so the confirmation may have arrived unread. Skip the timeout
+    // then, but not twice in a row.
     this.#hasPaused = !this.#hasPaused && nowMs - this.#nowMs >= PAUSE_MS;
     this.#nowMs = nowMs;
     if (this.#parts.consensus.applied.index >= this.#confirmedIndex) this.caughtUpMs = nowMs;
@@ -118,14 +137,15 @@ export class RelayClient {
       this.#spareMs = nowMs + SPARE_MS;
       for (const id of this.choice.linked) if (id !== this.choice.relay) this.#subscribe(id, { wants: 'nothing' });
     }
-    // In a crowd, the relay in use gets its time first. If it fails, the agent dials one more.
+    // A lost agent dials all relays. In a crowd, it first waits for the connected relay, and dials only one more if
+    // that fails.
     if (this.isLost && !(this.isInCrowd && this.#connected.has(this.choice.relay))) this.choice.linkAll(this.#view);
     if (this.#awaitsSnapshot || this.#hasPaused) return;
     if (this.#waitingSinceMs === null) this.#review();
     else if (nowMs - this.#waitingSinceMs >= this.#patienceMs) {
       this.#failures++;
       this.choice.failed(this.#view);
-      this.#beginAgain();
+      this.#restartHeartbeats();
     }
   }
 
@@ -137,7 +157,7 @@ export class RelayClient {
       this.#parts.journal.log(this.#failures > 1 ? 'debug' : 'info', 'relay.following', { name, relay });
       if (this.#reported.relay !== NONE) this.#subscribe(this.#reported.relay, { wants: 'nothing' });
       this.#reported.relay = relay;
-      this.#beginAgain();
+      this.#restartHeartbeats();
     }
     const hurries = this.#waitingSinceMs !== null && !this.isInCrowd;
     const pauseMs = hurries ? Math.min(this.#everyMs, this.#patienceMs / 2) : this.#everyMs;
@@ -173,25 +193,26 @@ export class RelayClient {
     const sentMs = this.#sentMs.get(beat);
     if (sentMs === undefined) return;
     for (const earlier of this.#sentMs.keys()) if (earlier <= beat) this.#sentMs.delete(earlier);
-    const isNews = leader !== this.leader;
+    const isNewLeader = leader !== this.leader;
     this.#leader = leader;
-    if (this.isLost) this.#makeWay();
+    if (this.isLost) this.#postponeSpare();
     this.#confirmedMs = this.#nowMs;
-    this.#roundTripMs = isNews && this.#failures === 0 ? 0 : this.#nowMs - sentMs;
+    this.#roundTripMs = isNewLeader && this.#failures === 0 ? 0 : this.#nowMs - sentMs;
     this.#failures = 0;
     if (from === this.choice.relay) this.#waitingSinceMs = null;
-    const hasSlowed = !isNews && this.#quickBeats >= QUICK_BEATS && this.#roundTripMs > this.#everyMs;
+    const hasSlowed = !isNewLeader && this.#quickBeats >= QUICK_BEATS && this.#roundTripMs > this.#everyMs;
     if (!hasSlowed || this.#awaitsSnapshot) this.choice.answered(from);
     else this.choice.answeredLate(from, this.#view);
     if (this.#nowMs - sentMs < this.#everyMs / 3) this.#quickBeats++;
     else if (this.#quickBeats < QUICK_BEATS || (hasSlowed && from !== this.choice.relay)) this.#quickBeats = 0;
-    if (isNews) this.#parts.leaderChanged(leader);
+    if (isNewLeader) this.#parts.leaderChanged(leader);
     this.#compareTerms(index, leader);
   }
 
   /**
-   * A former voter may be ahead in terms, and only an election ends that. It should not come when the cluster next needs this
-   * host's vote. So the agent tells the leader its term, as a direct follower does. The entry at `index` has the leader's term.
+   * Tells the leader this agent's term if that is ahead, as a direct follower would. A former voter may be ahead in
+   * terms, and only an election resolves that. It should happen now, and not when the cluster next needs this host's
+   * vote. The entry at `index` has the leader's term.
    */
   #compareTerms(index: LogIndex, leader: NodeId): void {
     const { hostId, consensus } = this.#parts;
@@ -213,6 +234,7 @@ export class RelayClient {
     });
   }
 
+  /** Handles the entries that a relay has sent. After a gap, it asks for them again. */
   fed(from: NodeId, { term, after, entries }: FeedMessage): void {
     const { node } = this.#parts.consensus;
     if (after <= node.committed) node.learn(term, entries);
@@ -227,7 +249,7 @@ export class RelayClient {
     return true;
   }
 
-  #beginAgain(): void {
+  #restartHeartbeats(): void {
     this.#beatMs = Number.NEGATIVE_INFINITY;
     this.#piece = undefined;
     this.#waitingSinceMs = this.#nowMs;
@@ -241,8 +263,11 @@ export class RelayClient {
     this.#planReview(this.choice.linked.every((id) => this.#connected.has(id)) ? 0 : DIAL_MS);
   }
 
-  /** After a restart of the servers, the first connections of other agents matter more than a spare. */
-  #makeWay(): void {
+  /**
+   * In a crowd, stops dialling a spare and postpones the review. After a restart of the servers, the first connections
+   * of other agents matter more.
+   */
+  #postponeSpare(): void {
     if (!this.isInCrowd) return;
     this.choice.keepConnected(this.#view);
     this.#planReview((this.#parts.state().hostCount * REVIEW_MS.perHost) / 2);
@@ -259,7 +284,10 @@ export class RelayClient {
     this.#parts.transport.send(to, { type: 'subscribe', applied, wants, beat, read });
   }
 
-  /** Another relay would begin the snapshot from its start. */
+  /**
+   * Whether a snapshot is arriving. The agent keeps its relay then, because another relay would start the snapshot
+   * again.
+   */
   get #awaitsSnapshot(): boolean {
     const piece = this.#piece;
     return (
@@ -267,13 +295,15 @@ export class RelayClient {
     );
   }
 
+  /** Time in ms between two heartbeats. */
   get #everyMs(): number {
     return Math.min(BEAT_MS, renewEveryMs(leaseTimingOf(this.#parts.state().cluster?.settings)) - 100);
   }
 
   /**
-   * Two relays can fail within one lease, if few agents then dial a third. After that there is no hurry, and the servers may be
-   * busy. In a crowd, the first heartbeat to the next relay takes the place of a regular one.
+   * How long to wait for a confirmation before the relay counts as failed, in ms. At first it is so short that two
+   * relays can fail within one lease, provided that few agents then dial a third. After that it grows, because there is
+   * no hurry and the servers may be busy. In a crowd, the first heartbeat to the next relay replaces a regular one.
    */
   get #patienceMs(): number {
     const usualMs = backoffDelay(this.#failures - 2, [this.#everyMs * (this.isInCrowd ? 1 : 0.7), 2 * BEAT_MS]);

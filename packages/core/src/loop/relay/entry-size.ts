@@ -1,4 +1,7 @@
-/** No pace helps with one entry that the relays cannot pass on within a lease. */
+/**
+ * Limits the size of one log entry in a cluster with relays. Pacing cannot help with an entry that the relays cannot
+ * pass on within a lease.
+ */
 
 import type { ErrorBody } from '../../base/errors.ts';
 import { ERROR_CODES } from '../../base/errors.ts';

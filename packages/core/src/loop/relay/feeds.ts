@@ -1,6 +1,9 @@
 /**
- * A relay passes the entries that it has applied on to its agents. Each agent has at most one feed in flight. A relay may
- * be a voter, so its work for agents has a budget: with more changes or more agents, feeds get larger and not more.
+ * A relay passes the entries that it has applied on to its agents. A "feed" is one message with such entries, and each
+ * agent has at most one in flight.
+ *
+ * A relay may be a voter, so its work for agents has a budget: with more changes or more agents, feeds get larger, not
+ * more frequent.
  */
 
 import { CONTROL_OPTIONS } from '../../control/decision.ts';
@@ -11,11 +14,13 @@ import { SnapshotSender } from '../snapshot-sender.ts';
 import { Backlog } from './backlog.ts';
 import type { RelayParts } from './parts.ts';
 
-/** The limit for the payload bytes of a feed, unless one entry is larger. It begins with the least. */
+/**
+ * The limit for the payload bytes of a feed, unless one entry is larger. It starts at `least`, and adapts to the link.
+ */
 const FEED_BYTES = { least: 2 * 1024, usual: 8 * 1024, most: 256 * 1024 };
 /** Time in ms that a feed should take on its link. Grants and confirmations wait behind it. */
 const LINK_MS = 300;
-/** Time in ms without a large feed after which a high limit no longer holds. Others may share the link by then. */
+/** After this many ms without a large feed, a raised limit is reset, because others may share the link by then. */
 const STALE_MS = 5_000;
 /** Maximum number of feeds of each {@link Line} in one tick. A relay whose ticks come late thus sends fewer, and keeps its time for leases. */
 const FEEDS_PER_TICK = 20;
@@ -23,22 +28,29 @@ const FEEDS_PER_TICK = 20;
 const BYTES_PER_TICK = 2 * 1024 * 1024;
 /** Maximum number of feeds in one tick for which no agent has asked. */
 const UNASKED_PER_TICK = 12;
-/** With more agents there are no such feeds, because a round of them would bring the entries little sooner than the heartbeats. */
+/**
+ * With more agents than this, no unasked feeds are sent. A round of them would bring the entries little sooner than the
+ * heartbeats do.
+ */
 const UNASKED_AGENTS_MAX = 200;
 /** Maximum number of agents that get a snapshot at the same time. */
 const SNAPSHOTS_MAX = 16;
-/** Least time in ms between two encodings of the whole state, however often agents ask. */
+/** Minimum time in ms between two encodings of the whole state, however often agents ask. */
 const ENCODE_MS = 1_000;
 /** Time in ms after an agent's proposal during which it gets new entries immediately. */
 const PROPOSAL_MS = 250;
-/** Time in ms for which a grant waits for entries before a snapshot may replace them. Its pieces would end a lease on a thin link. */
+/**
+ * Time in ms for which an agent may lack the entries that its grant needs, before a snapshot may replace them. On a
+ * slow link, sending the snapshot would make the lease expire.
+ */
 const REPLAY_MS = 10_000;
 
+/** What a relay tracks about the feeds to one agent. */
 interface Feed {
   applied: LogIndex;
   sent: LogIndex;
   heardMs: number;
-  /** Somebody on the agent waits for this index, and for all entries until this time. */
+  /** A request on the agent waits for this index. Until `awaitedUntilMs`, it waits for every new entry. */
   awaited: LogIndex;
   awaitedUntilMs: number;
   /** The index that its lease needs, and since when it has lacked such an index. */
@@ -55,7 +67,7 @@ interface Feed {
   quickestMs: number;
 }
 
-/** Agents that need a feed for the same reason, in the order in which they have asked. */
+/** A queue of agents that need a feed for the same reason, in the order in which they have asked. */
 interface Line {
   readonly ids: Set<NodeId>;
   /** The feeds that this tick has left for them. */
@@ -69,8 +81,11 @@ function newFeed(applied: LogIndex): Feed {
   return { applied, sent: applied, heardMs: 0, ...needs, ...link };
 }
 
-/** Fits the size of the next feed to the speed at which the last one has arrived. It grows at most to twice that one. */
-function arrived(feed: Feed, nowMs: number): void {
+/**
+ * Adapts the size limit of the next feed to the speed at which the last feed arrived. The limit grows to at most twice
+ * the size of that feed.
+ */
+function adaptFeedSize(feed: Feed, nowMs: number): void {
   if (feed.flight === undefined) return;
   const { bytes, sinceMs } = feed.flight;
   feed.flight = undefined;
@@ -127,7 +142,7 @@ export class Feeds {
     this.#feeds.set(from, feed);
     feed.applied = applied;
     feed.heardMs = this.#nowMs;
-    if (applied >= feed.sent) arrived(feed, this.#nowMs);
+    if (applied >= feed.sent) adaptFeedSize(feed, this.#nowMs);
     if (applied > feed.sent || (wants === 'again' && !this.#snapshots.has(from))) feed.sent = applied;
     for (const line of [this.#urgent, this.#usual]) if (line.needs(feed)) line.ids.add(from);
   }
@@ -141,7 +156,10 @@ export class Feeds {
     this.#snapshots.acknowledged(from, index, next, this.#nowMs);
   }
 
-  /** An agent waits for the log up to `index`, or else for its proposal. */
+  /**
+   * Queues an agent for an urgent feed up to `index`. Without `index`, the agent waits for its proposal, and gets all
+   * new entries for a short time.
+   */
   sendNow(id: NodeId, index?: LogIndex): void {
     const feed = this.#feeds.get(id);
     if (feed === undefined) return;
@@ -167,7 +185,10 @@ export class Feeds {
     if (this.#usual.needs(feed)) this.#usual.ids.add(id);
   }
 
-  /** Lets an agent find out whether a feed was lost. Sending the entries again after a timeout would clog a slow link. */
+  /**
+   * Sends an empty feed, from which an agent can tell that a feed was lost. Sending the entries again after a timeout
+   * would clog a slow link.
+   */
   probe(id: NodeId): void {
     const feed = this.#feeds.get(id);
     if (feed === undefined || feed.applied >= feed.sent || this.#snapshots.has(id)) return;
@@ -201,7 +222,7 @@ export class Feeds {
     for (const id of line.ids) {
       if (line.left <= 0 || this.#bytesLeft <= 0) return;
       const feed = this.#feeds.get(id);
-      // With a feed in flight, its acknowledgement brings the agent back here.
+      // An agent with a feed in flight leaves the queue. Its acknowledgement queues it again.
       if (feed !== undefined && line.needs(feed) && feed.applied >= feed.sent) {
         if (!this.#send(id, feed)) continue;
         line.left--;

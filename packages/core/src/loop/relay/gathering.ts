@@ -8,7 +8,7 @@ import type { AgentReport, LeaseRenewMessage, SubscribeMessage } from '../../wir
 import type { Feeds } from './feeds.ts';
 import type { RelayParts } from './parts.ts';
 
-/** Least time in ms between two reports to the leader. */
+/** Minimum time in ms between two reports to the leader. */
 const GATHER_MS = 100;
 
 type Asked = Pick<SubscribeMessage, 'beat' | 'read'>;

@@ -1,6 +1,7 @@
 /**
- * The leader of a large cluster lets the changes of users wait while the agents are behind. Reports of hosts and its own
- * decisions never wait here. To the sender, this looks like a slow link: it proposes a change again until it is applied.
+ * The "intake" of a large cluster's leader: it queues the changes of users while the agents lag behind the log. Reports
+ * of hosts and the leader's own decisions never wait here. To the sender, this looks like a slow link: it proposes a
+ * change again until it is applied.
  */
 
 import type { Command } from '../../machine/command.ts';
@@ -10,16 +11,19 @@ import { DEFAULT_LOOP_OPTIONS } from '../options.ts';
 import type { RelayParts } from './parts.ts';
 import { Window } from './window.ts';
 
-/** Bytes that may wait. Further changes are dropped, and come again. */
+/** Maximum bytes that may wait. Further changes are dropped, and their senders propose them again. */
 const WAITING_BYTES = { all: 32 * 1024 * 1024, perLane: 1024 * 1024 };
-/** A change that has not come again for so many ms has lost its client. */
+/** A change that has not been proposed again for this many ms has lost its client. */
 const ABANDONED_MS = 3 * DEFAULT_LOOP_OPTIONS.proposalRetryMs;
-/** Time in ms after a change has left the queue during which its sender may not have seen the result yet. */
+/**
+ * Time in ms after a change has left the queue during which repeats of it are ignored. Its sender may not have seen the
+ * result yet.
+ */
 const REPEAT_MS = 2_000;
-/** A lock may expire within a second, so these have their own bytes per second. */
+/** Lock commands bypass the queue, up to `LOCKING_BYTES` per second, because a lock may expire within a second. */
 const LOCKING: ReadonlySet<Command['type']> = new Set(['lockAcquire', 'lockRenew', 'lockRelease']);
 const LOCKING_BYTES = 8 * 1024;
-/** Least time in ms between two equal warnings in the journal. */
+/** Minimum time in ms between two equal warnings in the journal. */
 const QUIET_MS = 60_000;
 
 interface Change {
@@ -38,7 +42,7 @@ interface Lane {
 export class Intake {
   readonly window: Window;
   readonly #parts: RelayParts;
-  /** They take turns, so that other users do not wait for the end of a burst. */
+  /** The lanes take turns, so that other users do not wait for the end of a burst. */
   readonly #lanes = new Map<string, Lane>();
   /** When changes have left the queue, the oldest first. */
   readonly #leftMs = new Map<string, number>();
@@ -125,7 +129,10 @@ export class Intake {
     });
   }
 
-  /** A server may have been removed, or made an agent, while its change was waiting. */
+  /**
+   * Whether the senders may still propose a change. A server may have been removed, or made an agent, while its change
+   * was waiting.
+   */
   #mayStillSend(senders: readonly NodeId[], data: Uint8Array): boolean {
     const state = this.#parts.state();
     const proposal = this.#parts.readable(data);

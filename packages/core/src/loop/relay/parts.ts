@@ -10,10 +10,10 @@ import type { LogIndex, NodeId } from '../../raft/types.ts';
 import type { LeaseRenewMessage } from '../../wire/peer-message.ts';
 import type { Consensus } from '../consensus.ts';
 
-/** The parts of one host. */
+/** The parts of a host's loop, and the callbacks into it, that both sides of a relay use. */
 export interface RelayParts {
   readonly hostId: NodeId;
-  /** The option of the loop. */
+  /** The option of the same name in `LoopOptions`. */
   readonly directHosts: number;
   readonly consensus: Consensus;
   readonly transport: Pick<TransportPort, 'send'>;

@@ -17,10 +17,10 @@ import { DIRECT, type Topology } from './topology.ts';
 
 /** Time in ms between two introductions to an agent that does not know yet that it should use a relay. */
 const INVITE_MS = 1_000;
-/** Further agents that a host dials at a time, and for how long in ms. */
+/** How many extra agents the leader, or a stranded agent, dials at a time, and for how long in ms. */
 const CALLS = { byLeader: 32, byAgent: 4, ms: 3_000 };
 
-const withAddress = memo((state) =>
+const idsWithAddress = memo((state) =>
   [...state.hosts()].filter(({ addresses }) => addresses.length > 0).map(({ id }) => id),
 );
 
@@ -40,7 +40,9 @@ export class Relays {
   /** On the leader: the relay that has brought each agent's last renewal, and the grants for each relay. */
   readonly #via = new Map<NodeId, NodeId>();
   #grants = new Map<NodeId, GrantsMessage['grants'][number][]>();
-  /** Hosts that take this agent for a voter or a relay, and when each last asked. It must dial them to answer. */
+  /**
+   * Hosts that treat this agent as a voter or a relay, and when each last asked. The agent must dial them to answer.
+   */
   readonly #askedMs = new Map<NodeId, number>();
   #topology: Topology = DIRECT;
   #nowMs = 0;
@@ -126,7 +128,8 @@ export class Relays {
         this.#gathering.subscribe(from, message);
       }
     } else if (message.beat > 0 && !this.client.isLost) {
-      // All the servers that it knows may have become agents, and it believes nobody else.
+      // Introduce the current members to the sender. All the servers that it knows may have become agents, and it
+      // trusts nobody else.
       this.#askedMs.set(from, this.#nowMs);
       this.#introductions.introduce(this.#parts.state(), from);
     }
@@ -142,7 +145,7 @@ export class Relays {
     } else this.#parts.transport.send(message.type === 'leaseRenew' ? (this.client?.choice.relay ?? to) : to, message);
   }
 
-  /** `leader` is none unless this host hears from it. */
+  /** `leader` is `NONE` unless this host hears from the leader. */
   tick(nowMs: number, leader: NodeId): void {
     this.#nowMs = nowMs;
     this.client?.tick(nowMs);
@@ -154,13 +157,13 @@ export class Relays {
     this.intake?.tick(nowMs);
     if (this.#topology === DIRECT) return;
     if (this.client === undefined && nowMs >= this.#inviteMs) this.#invite();
-    if (nowMs >= this.#callMs) this.#call();
+    if (nowMs >= this.#callMs) this.#dialAgents();
   }
 
   /** Call this at the start of each flush. */
   run(leader: NodeId): void {
     // Before the first tick, no timeout can begin.
-    if (this.#introductions.topology !== this.#topology && this.#nowMs > 0) this.#arrange(leader);
+    if (this.#introductions.topology !== this.#topology && this.#nowMs > 0) this.#adoptTopology(leader);
     this.#gathering.run();
     if (this.client === undefined) return;
     this.client.run();
@@ -182,7 +185,7 @@ export class Relays {
       this.intake ??= new Intake(this.#parts, this.#nowMs);
   }
 
-  #arrange(leader: NodeId): void {
+  #adoptTopology(leader: NodeId): void {
     const { hostId, consensus } = this.#parts;
     this.#topology = this.#introductions.topology;
     const { relayed, relays } = this.#topology;
@@ -201,7 +204,7 @@ export class Relays {
     return this.intake?.window.appliedByMost ?? Number.POSITIVE_INFINITY;
   }
 
-  /** The leader can be a relay too. */
+  /** Sends a message, or handles it locally, because the leader can be a relay too. */
   #deliver(to: NodeId, message: RelayMessage): void {
     if (to === this.#parts.hostId) this.#handle(to, message);
     else this.#parts.transport.send(to, message);
@@ -228,6 +231,7 @@ export class Relays {
     }
   }
 
+  /** Introduces the relays to connected agents that have not subscribed lately. */
   #invite(): void {
     this.#inviteMs = this.#nowMs + INVITE_MS;
     for (const id of this.#connected) {
@@ -237,17 +241,17 @@ export class Relays {
   }
 
   /**
-   * The leader dials lost agents, because the servers may have new addresses. An agent that reaches no server dials other
-   * agents, because one of them may have recovered the cluster.
+   * Chooses the next agents to dial. The leader dials unreachable agents, because the servers may have new addresses.
+   * An agent that reaches no server dials other agents, because one of them may have recovered the cluster.
    */
-  #call(): void {
+  #dialAgents(): void {
     this.#callMs = this.#nowMs + CALLS.ms;
     const { hostId, consensus } = this.#parts;
     const { relayed, relays } = this.#topology;
     for (const [id, atMs] of this.#askedMs) if (this.#nowMs - atMs > 2 * SPARE_MS) this.#askedMs.delete(id);
     const isStranded = this.client?.isLost === true && !relays.some((id) => this.#connected.has(id));
     const state = this.#parts.state();
-    const agents = isStranded || consensus.isLeader ? withAddress(state) : [];
+    const agents = isStranded || consensus.isLeader ? idsWithAddress(state) : [];
     const wanted = agents.filter((id) => relayed.has(id) && (isStranded || state.hostIds('unreachable').has(id)));
     const last = this.#called.at(-1) ?? hostId;
     const inTurn = [...wanted.filter((id) => id > last), ...wanted.filter((id) => id <= last)];

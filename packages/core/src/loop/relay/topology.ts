@@ -1,6 +1,6 @@
 /** Which hosts use a relay and not the leader. It follows from the state, so hosts at the same index agree. */
 
-import { reads } from '../../machine/format-range.ts';
+import { supportsFormat } from '../../machine/format-range.ts';
 import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { ConfState, NodeId } from '../../raft/types.ts';
@@ -8,7 +8,7 @@ import type { ConfState, NodeId } from '../../raft/types.ts';
 /** The first command format whose builds know relays. */
 const RELAYS_SINCE = 6;
 
-/** Both are empty in a small cluster. */
+/** Who uses relays, and who serves as one. Both fields are empty in a small cluster. */
 export interface Topology {
   /** The agents that use a relay. */
   readonly relayed: ReadonlySet<NodeId>;
@@ -19,14 +19,14 @@ export interface Topology {
 /** Every host follows the leader. */
 export const DIRECT: Topology = { relayed: new Set(), relays: [] };
 
-/** `directHosts` is the option of a loop. */
+/** Computes the topology. `directHosts` is the option of that name in `LoopOptions`. */
 export function topologyOf(state: ClusterState, conf: ConfState, directHosts: number): Topology {
   if (state.hostCount <= directHosts || !inForce(state, RELAYS_SINCE)) return DIRECT;
   const relayed = new Set<NodeId>();
   const relays: NodeId[] = [];
   for (const { id, settings, facts, membership } of state.hosts()) {
     // A host that was away during an upgrade may still have the older build.
-    if (facts === undefined || !reads(facts.commandFormats, RELAYS_SINCE)) continue;
+    if (facts === undefined || !supportsFormat(facts.commandFormats, RELAYS_SINCE)) continue;
     if (settings.role !== 'agent') {
       if (membership === 'voter' || membership === 'learner') relays.push(id);
     } else if (!conf.voters.includes(id) && !conf.votersOutgoing.includes(id)) relayed.add(id);

@@ -1,6 +1,9 @@
 /**
- * How far the log may run ahead of the agents. After an election, an agent needs every entry for its next lease. So it
- * should never lack more than it can take in about a second. The window is what all agents have taken of the last second's entries.
+ * Flow control: limits how far the log may run ahead of the agents. After an election, an agent needs every entry for
+ * its next lease, so it should never lack more than it can receive in about a second.
+ *
+ * The "window" is the number of bytes that may still enter the log. It grows by the last second's entries that all
+ * agents have applied, and shrinks by the entries that some agent lacks.
  */
 
 import { CONTROL_OPTIONS } from '../../control/decision.ts';
@@ -9,14 +12,17 @@ import { type LogIndex, NONE, type NodeId } from '../../raft/types.ts';
 /** Time in ms for which entries widen the window, once all agents have them. */
 const SPAN_MS = 1_000;
 /** The window of a quiet cluster. */
-const LEAST_BYTES = 16 * 1024;
-/** The rate that no single agent can prevent, however slow it is or claims to be. `control/pace.ts` leaves room for it. */
-const LEAST_BYTES_PER_MS = 24;
-/** An agent lags if it lacks an entry that is so many ms old. */
+const MIN_WINDOW_BYTES = 16 * 1024;
+/**
+ * The minimum rate, which no single agent can block, however slow it is or claims to be. `control/pace.ts` leaves
+ * capacity for it.
+ */
+const MIN_BYTES_PER_MS = 24;
+/** An agent lags if it lacks an entry that is this many ms old. */
 const LAG_MS = CONTROL_OPTIONS.lostAfterMs;
 /** Maximum number of agents that may lag without slowing the others down, even if they are the majority. */
 const FEW_AGENTS = 8;
-/** Time in ms for which an unused part of that rate is kept, to bridge two ticks. */
+/** Time in ms for which an unused part of the minimum rate is kept, to bridge two ticks. */
 const SAVED_MS = 100;
 /** Time in ms after which an agent that is silent or stuck no longer counts. */
 const STUCK_MS = 2 * CONTROL_OPTIONS.lostAfterMs;
@@ -30,18 +36,18 @@ interface Portion {
 
 /** The window of one leader in one term. Times are monotonic, in ms. */
 export class Window {
-  /** The agent that was furthest behind at the last tick with entries on their way. */
+  /** The agent that was furthest behind at the last tick with entries in flight. */
   slowest: NodeId = NONE;
-  /** The last entry that most agents have. Infinite while none is on its way. */
+  /** The last entry that most agents have. Infinite while no entry is in flight. */
   appliedByMost: LogIndex = Number.POSITIVE_INFINITY;
   readonly #agents = new Map<NodeId, { applied: LogIndex; movedMs: number; heardMs: number }>();
-  /** The last entry that has been on its way for `LAG_MS`. */
+  /** The last entry that has been in flight for `LAG_MS`. */
   #overdue: LogIndex = 0;
   #portions: Portion[] = [];
-  #roomBytes = LEAST_BYTES;
+  #roomBytes = MIN_WINDOW_BYTES;
   #tickBytes = 0;
   #nowMs: number;
-  /** From when on the least rate allows another entry. */
+  /** The time from which the minimum rate allows another entry. */
   #freeMs: number;
 
   constructor(nowMs: number) {
@@ -51,16 +57,19 @@ export class Window {
     this.#agents.set(NONE, { applied: 0, movedMs: nowMs - STUCK_MS / 2, heardMs: Number.NEGATIVE_INFINITY });
   }
 
-  /** Whether most agents lag. They then share a bottleneck, and each further entry keeps them longer from their leases. */
+  /** Whether most agents lag. They then share a bottleneck, and each further entry delays their leases. */
   get isCongested(): boolean {
     return this.appliedByMost < this.#overdue;
   }
 
-  /** Counts an entry if there is room. Any room is enough, so that a large entry does not wait forever. */
+  /**
+   * Admits and counts an entry unless the window is full. One free byte is enough, so that a large entry does not wait
+   * forever.
+   */
   admits(bytes: number): boolean {
     if (this.#tickBytes >= this.#roomBytes && (this.isCongested || this.#nowMs < this.#freeMs)) return false;
     const fromMs = Math.min(this.#nowMs, Math.max(this.#freeMs, this.#nowMs - SAVED_MS));
-    this.#freeMs = fromMs + Math.min(bytes / LEAST_BYTES_PER_MS, CONTROL_OPTIONS.lostAfterMs);
+    this.#freeMs = fromMs + Math.min(bytes / MIN_BYTES_PER_MS, CONTROL_OPTIONS.lostAfterMs);
     this.count(bytes);
     return true;
   }
@@ -90,11 +99,14 @@ export class Window {
     this.appliedByMost = this.#median();
     const applied = this.#appliedByAll();
     this.#portions = this.#portions.filter(({ index, atMs }) => nowMs - atMs <= (index > applied ? STUCK_MS : SPAN_MS));
-    this.#roomBytes = LEAST_BYTES;
+    this.#roomBytes = MIN_WINDOW_BYTES;
     for (const { index, bytes } of this.#portions) this.#roomBytes += index > applied ? -bytes : bytes;
   }
 
-  /** Agents that are silent or stuck do not count, because fewer entries would not help them. */
+  /**
+   * Returns the median of the agents' applied indexes, ignoring at least the `FEW_AGENTS` slowest. Agents that are
+   * silent or stuck do not count, because fewer entries would not help them.
+   */
   #median(): LogIndex {
     const indexes: LogIndex[] = [];
     for (const { applied, movedMs, heardMs } of this.#agents.values()) {

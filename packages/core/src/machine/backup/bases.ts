@@ -1,6 +1,7 @@
 /**
- * The snapshots of backups. A job reads one. That of the last good backup stays as the base of the next, which then
- * reads only the changes. A base grows as the guest writes, and its loss costs only one full read.
+ * Decides which snapshots backups still need. A backup job reads one snapshot. The snapshot of the last good backup
+ * stays as the "base" of the next backup, which then reads only the changes. A base grows as the guest writes, and its
+ * loss costs only one full read.
  */
 import type { BackupJob } from '../../model/backup/backup-job.ts';
 import type { Snapshot } from '../../model/snapshot/snapshot.ts';
@@ -12,7 +13,7 @@ import { activeJobs } from './queue.ts';
 import { backupsOf } from './record.ts';
 
 /** The ids of the snapshots that active jobs read, or compare with. */
-export function snapshotsInWork(state: ClusterState, jobs = activeJobs(state)): Set<string | undefined> {
+export function snapshotsInUse(state: ClusterState, jobs = activeJobs(state)): Set<string | undefined> {
   const ids = jobs.flatMap(({ snapshot, saved, target }) => {
     const good = state.vm(saved?.name)?.backups?.good.find((one) => one.target === target);
     return inForce(state, 6) ? [snapshot, good?.base] : [snapshot];
@@ -22,7 +23,7 @@ export function snapshotsInWork(state: ClusterState, jobs = activeJobs(state)): 
 
 /** The bases of a VM that no job but `ending` uses. */
 export function idleBases(state: ClusterState, vm: Vm, ending: BackupJob): Snapshot[] {
-  const inWork = snapshotsInWork(
+  const inWork = snapshotsInUse(
     state,
     activeJobs(state).filter(({ name }) => name !== ending.name),
   );
@@ -31,7 +32,10 @@ export function idleBases(state: ClusterState, vm: Vm, ending: BackupJob): Snaps
   );
 }
 
-/** Whether another backup is likely to follow. A timer of the user's own may ask for one every day. */
+/**
+ * Whether another backup to this target is likely to follow: the base is recent, or a schedule selects the VM. A recent
+ * base counts because the user's own timer may ask for a backup every day. Before format 6, always true.
+ */
 function awaitsBackup(state: ClusterState, vm: Vm, target: string, ageMs: number): boolean {
   if (!inForce(state, 6) || Math.abs(ageMs) <= OVERDUE_HOURS * 3_600_000) return true;
   return [...state.table('backupschedule').all()].some((one) => one.settings.target === target && selects(one, vm));
@@ -40,7 +44,7 @@ function awaitsBackup(state: ClusterState, vm: Vm, target: string, ageMs: number
 /** Snapshots for backups that no job reads, and that no later backup will start from. `nowMs` is a wall clock. */
 export function needlessSnapshots(state: ClusterState, nowMs: number): Snapshot[] {
   const snapshots = [...state.table('snapshot').all()].filter(({ purpose }) => purpose === 'backup');
-  const inWork = snapshots.length === 0 ? undefined : snapshotsInWork(state);
+  const inWork = snapshots.length === 0 ? undefined : snapshotsInUse(state);
   return snapshots.filter(({ id, vm: name, hostId, parts, atMs }) => {
     if (inWork?.has(id) === true) return false;
     const vm = state.vm(name);

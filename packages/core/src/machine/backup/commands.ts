@@ -1,4 +1,7 @@
-/** Commands about backups, exports and imports. A command that creates a job has its name as `job` in its result. */
+/**
+ * Schemas of the commands about backups, exports and imports. A command that creates a job returns the job's name as
+ * `job` in its result. A target is a repository of backups. It is untidy while it may hold data that nothing needs.
+ */
 
 import { z } from 'zod';
 import { leftOutSchema, progressSchema, savedVolumeFields } from '../../model/backup/backup-job.ts';
@@ -25,7 +28,7 @@ import { hostId, uid } from '../command-fields.ts';
 /** Maximum number of vanished backups that one prune reports. The next one reports more. */
 export const VANISHED_MAX = 256;
 
-/** Maximum number of templates that one job looks after. */
+/** Maximum number of templates (images made from VMs) that one job stores or checks. */
 export const TEMPLATES_MAX = 256;
 
 const yes = z.literal(true).optional();
@@ -34,7 +37,7 @@ const job = vmNameSchema;
 const target = nameSchema;
 const bytes = z.int().min(0);
 const progress = since(8, 'omit', progressSchema.optional());
-/** One backup, with the VM that it is of. */
+/** Identifies one backup, and the VM that it was taken from. */
 const stored = z.strictObject({ target, backup: backupIdSchema, vm: vmNameSchema });
 
 /**
@@ -49,17 +52,19 @@ const restore = z.strictObject({
   on: hostId,
   of: stored.optional(),
   labels: z.array(nameSchema).max(VOLUMES_MAX),
-  /** Its volumes after those of the spec. */
+  /** The VM's declared volumes. They come after the volumes of the spec. */
   declared: since(8, 'refuse', z.array(declaredVolumeSchema).max(VOLUMES_MAX).optional()),
   after: z.enum(['start', 'stay', 'test']),
   stateVersion: since(6, 'omit', stateVersionSchema.optional()),
   /** Default: the first revision. */
   hardware: hardwareRevisionSchema.optional(),
-  /** Of an image-based VM. */
+  /** Only for an image-based VM. */
   identity: since(6, 'refuse', bootIdentitySchema.optional()),
   /** `spec` has the real sizes of the volumes. The VM's spec gets these, from before they grew. */
   specSizes: since(6, 'omit', z.array(volumeSizeSchema).max(VOLUMES_MAX).optional()),
-  /** MiB of data in each volume. Set if only that fits into the host's pools. */
+  /**
+   * MiB of data in each volume. Set if the data fits into the host's pools, but the full sizes of the volumes do not.
+   */
   dataMib: since(8, 'refuse', z.array(z.int().min(0)).max(VOLUMES_MAX).optional()),
   /** The host gets only the volumes, because it cannot run the VM. */
   dataOnly: since(6, 'refuse', yes),
@@ -69,7 +74,7 @@ const restore = z.strictObject({
   annotations: since(8, 'omit', annotationsSchema.optional()),
   /** The VM is protected against deletion once it has its data. */
   protect: since(8, 'omit', yes),
-  /** The schedules whose retention decides about the backups of its original. */
+  /** The schedules whose retention applies to the backups of the original VM. */
   schedules: since(8, 'omit', z.array(vmNameSchema).max(SCHEDULES_MAX).optional()),
 });
 
@@ -113,20 +118,28 @@ export const BACKUP_COMMANDS = [
     volumes: z.array(z.strictObject(savedVolumeFields)).max(VOLUMES_MAX),
     start: z.boolean(),
   }),
-  /** The new volumes of a restore in place are whole. This stops the VM, or gives them to the stopped VM and ends the job. */
+  /**
+   * Reports that the new volumes of a restore in place are complete. Stops a running VM. For a stopped VM, swaps in the
+   * new volumes and ends the job.
+   */
   z.strictObject({ type: z.literal('backupExchange'), hostId, job, bytes }),
   z.strictObject({ type: z.literal('backupCancel'), job }),
-  /** The host of a VM asks for the backup that a schedule wants at `slotMs`. Void unless it is due. */
+  /** The host of a VM asks for the backup that a schedule wants at `slotMs`. Ignored unless that backup is due. */
   z.strictObject({ type: z.literal('backupDue'), hostId, name, schedule: name, slotMs: z.number() }),
-  /** The host begins a job. Refused while the job must wait for others. Void unless it has `starts` so far. */
+  /**
+   * The host begins a job. Refused while the job must wait for other jobs. Ignored unless the job has been started
+   * exactly `starts` times.
+   */
   z.strictObject({ type: z.literal('backupStart'), hostId, job, starts: since(6, 'omit', z.int().min(0).optional()) }),
   z.strictObject({ type: z.literal('backupProgress'), hostId, job, bytes, progress }),
   /** The VM of a test has its data, and starts. */
   z.strictObject({ type: z.literal('backupBoot'), hostId, job }),
   /**
-   * The host has ended an attempt, and mostly the job with it. `made` is the new backup. With `isBase`, its snapshot stays for the next backup. With
-   * `isUntidy`, the repository has unfinished backups to prune. With `isPoolFull`, it has failed for lack of room on
-   * the host. With `isUnreadable`, stored data was wrong or missing.
+   * The host reports the end of an attempt, which usually ends the job too.
+   * - `made`: the new backup. With `isBase`, its snapshot is kept for the next backup.
+   * - `isUntidy`: the repository has unfinished backups to prune.
+   * - `isPoolFull`: the attempt failed for lack of space on the host.
+   * - `isUnreadable`: stored data was wrong or missing.
    */
   z.strictObject({
     type: z.literal('backupEnd'),
@@ -136,9 +149,9 @@ export const BACKUP_COMMANDS = [
     ok: z.boolean(),
     message: z.string().max(512),
     isUntidy: yes,
-    /** Void unless the job runs, and has had this many starts. */
+    /** The command is ignored unless the job is running, and has been started this many times. */
     starts: since(8, 'omit', z.int().min(1).optional()),
-    /** The cause of the failure may pass, so that another attempt is worthwhile. */
+    /** The failure may be transient, so another attempt is worthwhile. */
     isPassing: since(8, 'omit', yes),
     isTargetFull: since(8, 'omit', yes),
     /** A check has read a slice, and has more to read. */
@@ -147,7 +160,7 @@ export const BACKUP_COMMANDS = [
     /** By the host's monotonic clock. */
     tookMs: since(7, 'omit', z.int().min(0).optional()),
     state: since(7, 'omit', stateResultSchema.optional()),
-    /** The templates that it has stored or found in its target. */
+    /** The templates that the job has stored or found in its target. */
     templates: since(
       8,
       'omit',
@@ -170,15 +183,15 @@ export const BACKUP_COMMANDS = [
     made: z.strictObject({ id: backupIdSchema, atMs: z.number(), isBase: z.boolean() }).optional(),
   }),
   /**
-   * The leader ends the jobs of `lost` hosts, and gives up unneeded snapshots and steps of backups. A backup or restore
-   * that has begun waits until its host is `gone` too.
+   * The leader ends the jobs of `lost` hosts, and drops the snapshots and unfinished backup steps that are no longer
+   * needed. A backup or restore that has begun only pauses, until its host is also listed in `gone`.
    */
   z.strictObject({
     type: z.literal('backupSweep'),
     lost: since(6, 'omit', z.array(hostId).max(4096).optional()),
     gone: since(8, 'omit', z.array(hostId).max(4096).optional()),
   }),
-  /** The leader gives a backup a new snapshot in place of a lost one. Void unless that is due. */
+  /** The leader gives a backup job a new snapshot in place of a lost one. Ignored unless a renewal is due. */
   z.strictObject({ type: z.literal('backupRenew'), job }),
   /** The leader has an untidy target pruned. */
   z.strictObject({ type: z.literal('backupTidy'), on: hostId, name: target }),
@@ -186,7 +199,9 @@ export const BACKUP_COMMANDS = [
   z.strictObject({ type: z.literal('backupOverdue'), name, schedule: name }),
   /** The leader starts the copy or the check that a schedule needs next. */
   z.strictObject({ type: z.literal('backupFollowUp'), on: hostId, schedule: name }),
-  /** The leader starts the next test of a schedule. A text as `plan` says why no host can boot the backup. */
+  /**
+   * The leader starts the next test of a schedule. If `plan` is a string, it explains why no host can boot the backup.
+   */
   z.strictObject({
     type: z.literal('backupTestDue'),
     schedule: name,

@@ -1,6 +1,7 @@
 /**
- * Plans a restore: the spec of the new VM, and its host. If no host fits, the plan leaves out as little as it can. If that
- * is not enough, a host gets only the data. Rights and quotas are no part of this: they apply as for any new VM.
+ * Plans the restore of a backup as a new VM: its spec and its host. If no host fits, the plan leaves out as few
+ * settings as it can. Each such change to the spec is a drop. If drops are not enough, a host gets only the data.
+ * Rights and quotas are not checked here: they apply as for any new VM.
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
@@ -62,7 +63,7 @@ export interface RestoreChoices {
   readonly mustStart?: boolean;
   /** The declared volumes of the backup. */
   readonly declared?: readonly DeclaredVolume[] | undefined;
-  /** MiB of data in each volume of the backup. It counts if no host has room for their sizes. */
+  /** MiB of data in each volume of the backup. Used if no host has space for the full sizes of the volumes. */
   readonly dataMib?: readonly number[] | undefined;
 }
 
@@ -75,7 +76,7 @@ export interface RestorePlan {
   readonly dataOnly: boolean;
   readonly mayStart: boolean;
   readonly leftOut: LeftOut[];
-  /** With their pools on the host. */
+  /** The declared volumes, each with the pool that it gets on the host. */
   readonly declared?: DeclaredVolume[];
   /** Set if only the data of the volumes fits. */
   readonly dataMib?: readonly number[];
@@ -85,7 +86,7 @@ export interface RestorePlan {
 export interface RestoreRefusal {
   readonly ok: false;
   readonly message: string;
-  /** Set when the reason should pass within seconds. */
+  /** Set when the reason for the refusal should end within seconds. */
   readonly isBrief?: boolean;
 }
 
@@ -93,7 +94,10 @@ export interface RestoreRefusal {
 const HOSTS_SHOWN = 3;
 /** For this many minutes a host that is away is expected back, so no rule is dropped because of it. */
 const AWAY_MINUTES = 5;
-/** What hosts are compared by: the sum for all that the VM loses there. Every other setting counts 1. */
+/**
+ * The cost of dropping each kind of setting. Kinds that are not listed cost 1. Hosts are compared by the total cost of
+ * their drops.
+ */
 const COSTS: { readonly [R in LeftOut['rule']]?: number } = {
   start: 1000,
   pool: 8,
@@ -104,8 +108,8 @@ const COSTS: { readonly [R in LeftOut['rule']]?: number } = {
 };
 
 /**
- * The spec that a restored VM should have, with the real sizes of its volumes. Under another name it gives up fixed
- * addresses and host ports, which the original has.
+ * Returns the spec that a restored VM should have, with the real sizes of its volumes. A VM restored under a new name
+ * gives up its fixed addresses and host ports, because they belong to the original.
  */
 export function restoredSpec(manifest: SavedVm, { name, host, pool }: RestoreChoices): VmSpec {
   const { spec } = manifest;
@@ -154,7 +158,10 @@ function isSoonFree(state: ClusterState, address: string, nowMs: number): boolea
   return network.spec.holdSeconds * 1000 - heldMs <= DEFAULT_HOLD_SECONDS * 1000;
 }
 
-/** What the VM cannot have on any host: secrets, CD-ROMs, MACs, networks and addresses. */
+/**
+ * Returns the drops that are needed on every host: secrets, CD-ROMs, devices, MACs, cluster ports, networks and
+ * addresses that the VM cannot have.
+ */
 function clusterDrops(state: ClusterState, name: string, wanted: VmSpec, nowMs: number): Drop[] {
   const drops = (wanted.secrets ?? [])
     .filter((secret) => state.table('secret').get(qualifiedName(projectOf(name), secret)) === undefined)
@@ -196,40 +203,46 @@ function clusterDrops(state: ClusterState, name: string, wanted: VmSpec, nowMs: 
   }
 }
 
-/** Finds other pools for the volumes that do not fit into their own. A volume that fits nowhere stays, and is a misfit. */
+/**
+ * Returns drops that move volumes to other pools of the host if they do not fit into their own. A volume that fits
+ * nowhere keeps its pool, which causes a misfit.
+ */
 function poolDrops(state: ClusterState, spec: VmSpec, host: Host, dataMib?: readonly number[]): Drop[] {
-  const unpaired = (pool: string): string | undefined => {
+  const noPeerReason = (pool: string): string | undefined => {
     const inPool = volumeSpecs(spec).filter((one) => (one.pool ?? DEFAULT_POOL) === pool);
     return peerProblem(state, host, [{ pool, sizeMib: inPool.reduce((sum, { sizeMib }) => sum + sizeMib, 0) }]);
   };
-  const working = poolNames(host).filter((pool) => (poolFailure(host, pool) ?? unpaired(pool)) === undefined);
+  const working = poolNames(host).filter((pool) => (poolFailure(host, pool) ?? noPeerReason(pool)) === undefined);
   const thinMib = (pool: string): number => (dataMib === undefined ? 0 : unwrittenMib(state, host, pool));
   const free = new Map(working.map((pool) => [pool, Math.max(thinMib(pool), freeMib(state, host, pool) ?? 0)]));
-  const room = (pool: string): number => free.get(pool) ?? 0;
-  const takes = (pool: string, sizeMib: number): boolean => {
-    if (room(pool) < sizeMib) return false;
-    free.set(pool, room(pool) - sizeMib);
+  const freeMibOf = (pool: string): number => free.get(pool) ?? 0;
+  const tryReserve = (pool: string, sizeMib: number): boolean => {
+    if (freeMibOf(pool) < sizeMib) return false;
+    free.set(pool, freeMibOf(pool) - sizeMib);
     return true;
   };
   const rank = (pool: string): number =>
     (poolEngine(host, pool) === undefined ? 0 : 4) +
     (spec.maxLossSeconds !== undefined && blocksReplicas(host, pool) ? 2 : 0) +
     (pool === DEFAULT_POOL ? 0 : 1);
-  const homeless = volumeSpecs(spec)
+  const unplaced = volumeSpecs(spec)
     .map((volume, position) => ({ ...volume, sizeMib: dataMib?.[position] ?? volume.sizeMib }))
     .toSorted((a, b) => b.sizeMib - a.sizeMib)
-    .filter(({ pool = DEFAULT_POOL, sizeMib }) => !takes(pool, sizeMib));
-  return homeless.flatMap(({ name, sizeMib, pool: own = DEFAULT_POOL }) => {
-    const pools = [...free.keys()].sort((a, b) => rank(a) - rank(b) || room(b) - room(a));
-    const pool = pools.find((one) => takes(one, sizeMib));
+    .filter(({ pool = DEFAULT_POOL, sizeMib }) => !tryReserve(pool, sizeMib));
+  return unplaced.flatMap(({ name, sizeMib, pool: own = DEFAULT_POOL }) => {
+    const pools = [...free.keys()].sort((a, b) => rank(a) - rank(b) || freeMibOf(b) - freeMibOf(a));
+    const pool = pools.find((one) => tryReserve(one, sizeMib));
     const lacks = free.has(own)
       ? `no room for ${formatSizeMib(sizeMib)} in its pool`
       : `no ${poolFailure(host, own) ? 'working ' : ''}pool`;
-    return pool === undefined ? [] : dropPool(name, own, pool, unpaired(own) ?? `${host.name} has ${lacks} ${own}`);
+    return pool === undefined ? [] : dropPool(name, own, pool, noPeerReason(own) ?? `${host.name} has ${lacks} ${own}`);
   });
 }
 
-/** The declared volumes on a host: in their own pools if those have room, and else together in another one. */
+/**
+ * Chooses pools on a host for the declared volumes. Unless the user has chosen a pool, they keep their own pools if
+ * they fit there, and otherwise go together into another pool.
+ */
 function declaredOn(state: ClusterState, host: Host, choices: RestoreChoices): DeclaredVolume[] {
   const { declared = [], pool: asked, dataMib } = choices;
   const allIn = (pool: string) => declared.map((one) => ({ ...one, pool }));
@@ -253,9 +266,9 @@ function mirrorRefusal(state: ClusterState, spec: VmSpec, host: Host): string | 
   return why && `nothing can be restored into the mirrored pool ${mirrored?.pool}: ${why}, or choose another --pool`;
 }
 
-/** The VM keeps its spec, and has only its data on a host that cannot run it. */
+/** Returns the drop of last resort: the VM keeps its spec, but the host gets only its data and cannot run it. */
 function dropStart(name: string, against: readonly Misfit[], { name: host }: Host): Drop {
-  const ways = against.map((one) =>
+  const remedies = against.map((one) =>
     one.rule === 'system'
       ? `let it be built for ${one.has} with --system any${one.emulation === 'lacking' ? ' --no-emulate' : ''}`
       : remedy(one, host),
@@ -264,14 +277,17 @@ function dropStart(name: string, against: readonly Misfit[], { name: host }: Hos
     rule: 'start',
     what: 'a host to run on',
     why: `${host} ${against.map(explainMisfit).join(' and ')}`,
-    wayBack: `Any volumes are on ${host}. To start it there, ${ways.join('; ')}. \`n3xctl vm update ${name}\` changes its settings`,
+    wayBack: `Any volumes are on ${host}. To start it there, ${remedies.join('; ')}. \`n3xctl vm update ${name}\` changes its settings`,
     stops: true,
     apply: (same) => same,
   };
 }
 
-/** Whether a misfit is only about this moment. A clock that has jumped makes no host count as expected back. */
-function isPassing({ rule }: Misfit, host: Host, nowMs: number): boolean {
+/**
+ * Whether a misfit is transient, such as that of a restarting host. After a jump of the clock, no absent host counts as
+ * expected back.
+ */
+function isTransient({ rule }: Misfit, host: Host, nowMs: number): boolean {
   const isRecent = (sinceMs = 0): boolean => Math.abs(nowMs - sinceMs) < AWAY_MINUTES * 60_000;
   if (rule === 'restarting') return true;
   if (rule === 'cordoned') return isRecent(host.cordonedSinceMs);
@@ -280,17 +296,20 @@ function isPassing({ rule }: Misfit, host: Host, nowMs: number): boolean {
   return mayPass && host.membership !== 'lost' && isRecent(host.reachableSinceMs);
 }
 
-/** How a VM would come back on one host. */
+/** What it takes to restore the VM on one host. */
 interface Option {
   readonly host: Host;
   readonly drops: readonly Drop[];
   /** Why the host cannot even take the data. */
   readonly barred: readonly Misfit[];
-  /** Why it cannot take the VM at this moment. */
+  /** Transient reasons why the host cannot take the VM yet. */
   readonly passing: readonly Misfit[];
 }
 
-/** The fewest changes with which `spec` fits; undefined when none are enough. */
+/**
+ * Returns the fewest drops with which `spec` fits the host, or undefined if no drops are enough. `judge` returns the
+ * misfits of a spec.
+ */
 function fewestDrops(
   spec: VmSpec,
   host: Host,
@@ -311,13 +330,14 @@ function fewestDrops(
   return drops;
 }
 
+/** Works out the drops and the remaining misfits for a restore on `host`. */
 function optionOn(state: State, host: Host, base: VmSpec, choices: RestoreChoices, nowMs: number): Option {
   const { name } = choices;
-  const all = (spec: VmSpec): readonly Misfit[] | undefined => {
+  const allMisfits = (spec: VmSpec): readonly Misfit[] | undefined => {
     const draft = draftOf(state, name, spec, declaredOn(state, host, choices));
     return draft.type === 'refused' ? undefined : restoreMisfits(state, draft.vm, host, choices.dataMib);
   };
-  const lasting = (spec: VmSpec) => all(spec)?.filter((one) => !isPassing(one, host, nowMs));
+  const lastingMisfits = (spec: VmSpec) => allMisfits(spec)?.filter((one) => !isTransient(one, host, nowMs));
   const { host: pinned = host.name } = base.placement;
   const why = `host ${pinned} ${state.hostByName(pinned) === undefined ? 'does not exist' : 'cannot take it'}`;
   const forData = [
@@ -325,13 +345,14 @@ function optionOn(state: State, host: Host, base: VmSpec, choices: RestoreChoice
     ...(choices.pool === undefined ? poolDrops(state, base, host, choices.dataMib) : []),
   ];
   const spec = dropped(base, forData);
-  const against = lasting(spec) ?? [];
+  const against = lastingMisfits(spec) ?? [];
   const barred = against.filter(barsData);
-  const toRun = barred.length > 0 ? [] : (fewestDrops(spec, host, lasting) ?? [dropStart(name, against, host)]);
-  const passing = all(dropped(spec, toRun))?.filter((one) => isPassing(one, host, nowMs)) ?? [];
+  const toRun = barred.length > 0 ? [] : (fewestDrops(spec, host, lastingMisfits) ?? [dropStart(name, against, host)]);
+  const passing = allMisfits(dropped(spec, toRun))?.filter((one) => isTransient(one, host, nowMs)) ?? [];
   return { host, drops: [...forData, ...toRun], barred, passing };
 }
 
+/** Drafts the restored VM as a stopped VM, only to check its spec and its placement. */
 function draftOf(
   state: State,
   name: string,
@@ -381,10 +402,10 @@ export function planRestore(
   const draft = draftOf(state, name, unpinned(base), choices.declared);
   if (draft.type === 'refused' && !draft.verdict.ok) return refused(draft.verdict.error.message);
   const optionsFor = (asked: RestoreChoices) => hosts.map((host) => optionOn(state, host, base, asked, nowMs));
-  const whole = { ...choices, dataMib: undefined };
-  const options = optionsFor(whole);
+  const withFullSizes = { ...choices, dataMib: undefined };
+  const options = optionsFor(withFullSizes);
   const fitting = bestOf(state, options);
-  const counted = fitting === undefined ? choices : whole;
+  const counted = fitting === undefined ? choices : withFullSizes;
   const { dataMib } = counted;
   const best = fitting ?? (dataMib && bestOf(state, optionsFor(counted)));
   if (best === undefined) {

@@ -1,4 +1,7 @@
-/** Finds the work that schedules and lost hosts leave. Hosts ask this before they propose, and `apply` asks again. */
+/**
+ * Decides which scheduled backups are due or overdue, and which jobs of lost hosts must end. Hosts check this before
+ * they propose a command, and `apply` checks it again.
+ */
 
 import type { BackupJob } from '../../model/backup/backup-job.ts';
 import type { BackupSchedule } from '../../model/backup/backup-schedule.ts';
@@ -13,14 +16,17 @@ import { changingPool } from '../volume/volume-of.ts';
 import { activeJobs } from './queue.ts';
 import { scheduledOf } from './record.ts';
 
-/** A scheduled backup is tried this often, with this many ms in between. */
+/** Maximum number of attempts at a scheduled backup, and the time between them in ms. */
 const TRIES_MAX = 3;
 const RETRY_MS = 15 * 60_000;
 /** Every schedule runs at least daily. Its backup is overdue after this many hours. */
 export const OVERDUE_HOURS = 30;
 /** Time in ms after which the jobs of an unreachable host fail. */
 export const ABANDONED_MS = 5 * 60_000;
-/** The same for a backup or a restore that has begun. It outlasts the reboot of a slow machine. */
+/**
+ * Time in ms after which a backup or restore that has begun fails if its host is unreachable. It outlasts the reboot of
+ * a slow machine.
+ */
 export const GONE_MS = 60 * 60_000;
 /** A stored time that is more than this many ms in the future comes from a clock that has jumped. It counts as unknown. */
 const AHEAD_MS = 3_600_000;
@@ -30,7 +36,7 @@ export function dataHostId(vm: Vm): number | undefined {
   return vmVolumes(vm)[0]?.place?.hostId ?? vm.assignment?.hostId;
 }
 
-/** Whether a backup of a flake's VM would have none of its data. */
+/** Whether a VM from a flake has data on its host but no volumes, so that a backup would contain none of that data. */
 export function hasOnlyUnsavedData(vm: Vm): boolean {
   return vm.spec.source.kind === 'flake' && vmVolumes(vm).length === 0 && isHostBound(vm);
 }
@@ -47,27 +53,41 @@ export function hasLabels({ spec: { labels } }: Pick<Vm, 'spec'>, select: Readon
   return Object.entries(select).every(([key, value]) => Object.hasOwn(labels, key) && labels[key] === value);
 }
 
-/** The latest of these times that is not in the future; 0 when all are. */
+/**
+ * Returns the latest of `times`, ignoring those more than {@link AHEAD_MS} in the future. Returns 0 if none is left.
+ */
 export function latest(nowMs: number, times: readonly number[]): number {
   return Math.max(0, ...times.filter((atMs) => atMs <= nowMs + AHEAD_MS));
 }
 
-/** The clock by which times are in the future. Before format 6, none is. */
+/**
+ * Returns the time against which stored times are judged to be in the future. Before command format 6 it is infinite,
+ * so that none is.
+ */
 function judgeMs(state: ClusterState, nowMs: number): number {
   return inForce(state, 6) ? nowMs : Number.POSITIVE_INFINITY;
 }
 
-/** Whether a VM exists only for a test. Its backup would stay for ever, as the last one of a deleted VM. */
+/**
+ * Whether a VM exists only to test a backup. A backup of such a VM would be kept for ever, as the last backup of a
+ * deleted VM.
+ */
 export function isUnderTest(state: ClusterState, { uid, restoredFrom }: Vm): boolean {
   return restoredFrom !== undefined && activeJobs(state).some((job) => job.type === 'test' && job.creates?.uid === uid);
 }
 
-/** A backup that takes longer than a day has not failed. The next one follows it. */
+/**
+ * Whether an active job is saving the VM to `target`. A backup that takes longer than a day has not failed, so the next
+ * backup waits for it.
+ */
 function isBeingSaved(state: ClusterState, { uid }: Vm, target: string): boolean {
   return activeJobs(state).some((job) => job.saved?.uid === uid && job.target === target);
 }
 
-/** Whether a VM needs a backup for `slotMs`, the latest time of a schedule. So any number of missed times make one. */
+/**
+ * Whether a VM needs a backup for `slotMs`, the most recent scheduled time. Only that time counts, so any number of
+ * missed times cause one backup.
+ */
 export function isDue(state: ClusterState, schedule: BackupSchedule, vm: Vm, slotMs: number, nowMs: number): boolean {
   // Its snapshot would be refused, and that would count as a failed backup.
   if (isRenaming(vm) || streamOf(vm) !== undefined || isArriving(vm) || (isLeaving(vm) && inForce(state, 6)))
@@ -100,7 +120,10 @@ export interface Silent {
   readonly gone?: readonly number[] | undefined;
 }
 
-/** Whether a job only waits when its host is lost. A restore that has stopped its VM must let that run again. */
+/**
+ * Whether a job pauses instead of failing when its host is lost. A restore that has stopped its VM does not pause,
+ * because the VM must run again.
+ */
 export function waitsForHost(state: ClusterState, job: BackupJob, { gone = [] }: Silent): boolean {
   if (!inForce(state, 8) || state.host(job.hostId) === undefined || gone.includes(job.hostId)) return false;
   return (job.type === 'backup' || job.type === 'restore') && job.starts > 0 && job.replaces?.hasStopped !== true;

@@ -1,4 +1,7 @@
-/** What the neighbours of a restored VM will notice. */
+/**
+ * Writes notes about the network identity of a restored VM: a new MAC, or a machine id and host keys shared with the
+ * original.
+ */
 import type { VmSpec } from '../../model/vm/vm.ts';
 import type { ClusterState } from '../state/state.ts';
 

@@ -1,4 +1,6 @@
-/** Plans a restore into an existing VM: its host, and what the backup does not bring back. */
+/**
+ * Plans a restore into an existing VM: chooses the host, and writes notes about what the backup does not bring back.
+ */
 
 import { firstFew } from '../../base/first-few.ts';
 import type { Manifest } from '../../model/backup/backup-job.ts';
@@ -22,40 +24,47 @@ import { activeJobs } from './queue.ts';
 const FIELDS_NAMED = 4;
 
 /** Why a VM without a host could not start on this one, once its data is there. */
-function againstStart(state: ClusterState, vm: Vm, host: Host): Misfit[] {
+function startMisfits(state: ClusterState, vm: Vm, host: Host): Misfit[] {
   return vm.assignment === null ? misfits(withRoom(vm), host, state.indexes).filter(({ rule }) => rule !== 'data') : [];
 }
 
-/** The VMs that get their data on a host now, and have no host yet. */
-function comingTo(state: ClusterState, host: Host): Vm[] {
+/** Returns the VMs without a host whose data is being restored onto `host`. */
+function incomingVms(state: ClusterState, host: Host): Vm[] {
   return activeJobs(state)
     .flatMap(({ hostId, replaces }) => (hostId === host.id && state.vm(replaces?.name)) || [])
     .filter(({ assignment }) => assignment === null);
 }
 
-function comingMib(state: ClusterState, host: Host): number {
-  return comingTo(state, host).reduce((sum, vm) => sum + vmResources(vm).memoryMib, 0);
+function incomingMemoryMib(state: ClusterState, host: Host): number {
+  return incomingVms(state, host).reduce((sum, vm) => sum + vmResources(vm).memoryMib, 0);
 }
 
-/** How much the coming VMs speak against a host. The rules of placement do not count them yet. */
-function clashes(state: ClusterState, vm: Vm, host: Host): number {
+/**
+ * Scores the affinity conflicts between `vm` and the VMs being restored onto `host`. Lower is better. Placement does
+ * not count those VMs yet.
+ */
+function affinityConflicts(state: ClusterState, vm: Vm, host: Host): number {
   const repels = ({ spec: { placement } }: Vm, { spec: { labels } }: Vm): number => {
     const count = (pairs: readonly string[] = []) => pairs.filter((pair) => labelPairs(labels).includes(pair)).length;
     return count(placement.apart) + count(placement.limits?.map(({ label }) => label)) - count(placement.near);
   };
-  return comingTo(state, host).reduce((sum, other) => sum + repels(vm, other) + repels(other, vm), 0);
+  return incomingVms(state, host).reduce((sum, other) => sum + repels(vm, other) + repels(other, vm), 0);
 }
 
-/** The VM's own host. For a VM without one, a host that can run it: with its former host's name, or with the most free memory. */
+/**
+ * Chooses the host for a restore in place. An assigned VM keeps its host. Otherwise hosts that can restore and run the
+ * VM rank first. Ties go to the name of the VM's former host, then to the fewest affinity conflicts, then to the most
+ * free memory.
+ */
 export function inPlaceHost(state: ClusterState, vm: Vm, { volumes }: Manifest): Host | undefined {
   if (vm.assignment !== null) return state.host(vm.assignment.hostId);
   const options = [...state.hosts()].map((host) => ({
     host,
     cannot: Number(!host.reachable) * 2 + Number(inPlaceProblem(state, vm, volumes, host) !== undefined),
-    against: againstStart(state, vm, host).length,
-    clashes: clashes(state, vm, host),
+    against: startMisfits(state, vm, host).length,
+    clashes: affinityConflicts(state, vm, host),
     isOther: Number(host.name !== vmVolumes(vm)[0]?.place?.host),
-    freeMib: hostCapacity(host).memoryMib - state.load(host.id).memoryMib - comingMib(state, host),
+    freeMib: hostCapacity(host).memoryMib - state.load(host.id).memoryMib - incomingMemoryMib(state, host),
   }));
   return options.sort(
     (a, b) =>
@@ -67,6 +76,7 @@ export function inPlaceHost(state: ClusterState, vm: Vm, { volumes }: Manifest):
   )[0]?.host;
 }
 
+/** Yields notes about volumes that differ between the VM and the backup. */
 function* volumeNotes(state: ClusterState, vm: Vm, manifest: Manifest): Generator<string> {
   const has = vmVolumes(vm).map(({ name }) => name);
   const saved = manifest.volumes.map(({ name }) => name);
@@ -89,6 +99,10 @@ function* volumeNotes(state: ClusterState, vm: Vm, manifest: Manifest): Generato
     yield `${vm.name} no longer has ${detached.join(', ')}, so that data is restored as a detached volume: \`n3xctl volume list\` shows it`;
 }
 
+/**
+ * Yields notes about risks of the restore: a newer replica, a restart of a set's member, and removed ssh keys that may
+ * return.
+ */
 function* riskNotes(state: ClusterState, vm: Vm, manifest: Manifest): Generator<string> {
   const { name, spec, memberOf, power } = vm;
   if (vmVolumes(vm).some((one) => isLost(state, one)) && (newestReplica(state, vm)?.snapshot.atMs ?? 0) > manifest.atMs)
@@ -100,7 +114,7 @@ function* riskNotes(state: ClusterState, vm: Vm, manifest: Manifest): Generator<
     yield `the ssh login for ${keysText(removed)} may come back with the disk: check the guest's authorized_keys`;
 }
 
-/** How the VM will differ from the VM in the backup. */
+/** Yields the notes for a restore in place: its risks, and how the VM will differ from the VM in the backup. */
 export function* inPlaceNotes(state: ClusterState, vm: Vm, manifest: Manifest, host: Host): Generator<string> {
   const { name, spec, stateVersion } = vm;
   yield* volumeNotes(state, vm, manifest);
@@ -115,7 +129,7 @@ export function* inPlaceNotes(state: ClusterState, vm: Vm, manifest: Manifest, h
   else if (vm.uid !== manifest.uid) yield `the backup is of an earlier VM ${name}, and not of the present one`;
   if (stateVersion !== undefined && stateVersion !== (manifest.stateVersion ?? stateVersion))
     yield `the data has the stateVersion ${manifest.stateVersion}, but ${name} keeps ${stateVersion}`;
-  const against = againstStart(state, vm, host);
+  const against = startMisfits(state, vm, host);
   if (against.length > 0)
     yield `${name} cannot start yet, because ${host.name} ${against.map(explainMisfit).join(' and ')}`;
 }

@@ -1,6 +1,7 @@
 /**
- * Restores a backup into an existing VM. The job fills volumes without a VM, while the guest keeps running. Only when they
- * are whole does it stop the VM and exchange its volumes, in one entry. So a job that fails has changed nothing.
+ * Restores a backup into an existing VM. The job first fills new, detached volumes while the guest keeps running. When
+ * they are complete, it stops the VM, and then exchanges the volumes in one log entry. So a job that fails has changed
+ * nothing.
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
@@ -24,7 +25,7 @@ import { inForce } from '../in-force.ts';
 import { OLD_HOSTS_TEXT, withoutVolumes } from '../mirror/awaited.ts';
 import { peerProblem } from '../mirror/fill-problem.ts';
 import { dataRefusal } from '../project/quota.ts';
-import { leaveNewerRounds } from '../snapshot/failover.ts';
+import { detachNewerRounds } from '../snapshot/failover.ts';
 import { cloningRefusal } from '../snapshot/find.ts';
 import { newestReplica } from '../snapshot/replicas.ts';
 import { oldLineAt, type Replacement, roomBesideProblem, storeReplaced, withRestored } from '../snapshot/restore.ts';
@@ -36,7 +37,7 @@ import { notStoppedRefusal } from '../volume/quiet.ts';
 import type { Filled } from '../volume/thin.ts';
 import { applyVolumeDelete } from '../volume/volume.ts';
 import { changingPool } from '../volume/volume-of.ts';
-import { letGo, ownVolume } from '../volume/volumes.ts';
+import { detachOrDelete, ownVolume } from '../volume/volumes.ts';
 import type { BackupCommand } from './commands.ts';
 import { activeJobs, addJob, queueRefusal } from './queue.ts';
 import { unknownTarget } from './unknown.ts';
@@ -44,11 +45,14 @@ import { unknownTarget } from './unknown.ts';
 /** A volume of a backup. */
 type Saved = BackupCommand<'backupRestoreInPlace'>['volumes'][number];
 
-function namesake(vm: Vm, { name }: Pick<Saved, 'name'>): VmVolume | undefined {
+function sameNamedVolume(vm: Vm, { name }: Pick<Saved, 'name'>): VmVolume | undefined {
   return vmVolumes(vm).find((one) => one.name === name);
 }
 
-/** What another host has of a lost volume, and the command that continues with it. Undefined if no host has its data. */
+/**
+ * Finds a surviving copy (mirror or replica) of a lost volume, and the n3xctl command that continues from it. Undefined
+ * if no host has its data.
+ */
 function survivorOf(state: ClusterState, vm: Vm, volume: VmVolume): { copy: string; command: string } | undefined {
   if (volume.origin !== undefined) return undefined;
   if ([...state.hosts()].some((host) => canTakeOver(volume, host)))
@@ -56,7 +60,7 @@ function survivorOf(state: ClusterState, vm: Vm, volume: VmVolume): { copy: stri
   return newestReplica(state, vm) && { copy: 'replica', command: `vm failover ${vm.name}` };
 }
 
-/** The ways out for a lost volume that the backup lacks. */
+/** Tells the user what to do about a lost volume that the backup lacks. */
 export function lostVolumeText(state: ClusterState, vm: Vm, volume: VmVolume): string {
   const recreate = `\`n3xctl vm recreate-volumes ${vm.name} --volume ${volume.name}\``;
   const survivor = survivorOf(state, vm, volume);
@@ -75,9 +79,9 @@ export function emptiedVolumes(state: ClusterState, vm: Vm, saved: readonly Pick
 
 /** Why a VM cannot take these volumes on any host. */
 function volumesProblem(state: ClusterState, vm: Vm, saved: readonly Saved[]): string | undefined {
-  if (!saved.some((one) => namesake(vm, one) !== undefined)) return 'the backup has none of its volumes';
+  if (!saved.some((one) => sameNamedVolume(vm, one) !== undefined)) return 'the backup has none of its volumes';
   for (const one of saved) {
-    const old = namesake(vm, one);
+    const old = sameNamedVolume(vm, one);
     if (old === undefined) continue;
     const { fsType, mirror, madeAs } = old;
     if (fsType !== one.fsType) return `its volume ${one.name} has ${fsType}, but had ${one.fsType} in the backup`;
@@ -100,9 +104,12 @@ function placeProblem(state: ClusterState, vm: Vm, saved: readonly Saved[], host
   return left && `its volume ${left.name} is on ${left.place?.host}, and not in the backup`;
 }
 
-/** The pool and the size of the new volume. Volumes never shrink, and the backup of a DRBD device fits into an equal one. */
-function roomFor(vm: Vm, saved: Saved): Pick<VmVolume, 'pool' | 'sizeMib'> {
-  const old = namesake(vm, saved);
+/**
+ * Returns the pool and the size of the new volume. Volumes never shrink, and the backup of a DRBD device fits into a
+ * volume of the same size.
+ */
+function poolAndSize(vm: Vm, saved: Saved): Pick<VmVolume, 'pool' | 'sizeMib'> {
+  const old = sameNamedVolume(vm, saved);
   const sizeMib = old !== undefined && saved.sizeMib <= copyMib(old) ? old.sizeMib : saved.sizeMib;
   return { pool: (old ?? vmVolumes(vm)[0])?.pool ?? DEFAULT_POOL, sizeMib };
 }
@@ -110,14 +117,14 @@ function roomFor(vm: Vm, saved: Saved): Pick<VmVolume, 'pool' | 'sizeMib'> {
 /** Why the new volumes would not get their mirrors on this host. */
 function mirrorProblem(state: ClusterState, vm: Vm, saved: readonly Saved[], host: Host): string | undefined {
   const plain = saved
-    .flatMap((one) => namesake(vm, one) ?? [])
+    .flatMap((one) => sameNamedVolume(vm, one) ?? [])
     .find(({ mirror, pool }) => mirror !== undefined && poolEngine(host, pool) === undefined);
   if (plain !== undefined) return `its volume ${plain.name} would lose its mirror on ${host.name}`;
-  const coming = saved.map((one) => roomFor(vm, one));
+  const coming = saved.map((one) => poolAndSize(vm, one));
   return peerProblem(state, host, coming, withoutVolumes(vm, saved));
 }
 
-/** Why a host cannot restore these volumes into a VM, with a way out. Undefined if it can. */
+/** Why a host cannot restore these volumes into a VM, with advice for the user. Undefined if it can. */
 export function inPlaceProblem(state: ClusterState, vm: Vm, given: readonly Saved[], host: Host): string | undefined {
   const saved = [...given, ...emptiedVolumes(state, vm, given)];
   if (vm.deleting) return 'it is being deleted: wait until it is gone, and leave out --in-place';
@@ -142,21 +149,24 @@ export function inPlaceProblem(state: ClusterState, vm: Vm, given: readonly Save
   if (misfit !== undefined) return `${misfit}. With --as, the backup becomes another VM`;
   const keepsData = vmVolumes(vm).some((one) => one.created && one.place?.hostId === host.id && !isLost(state, one));
   const needed = roomInPlace(vm, saved, host).filter(({ sizeMib }) => sizeMib > 0);
-  const data = saved.map((one) => ({ ...roomFor(vm, one), dataMib: one.dataMib }));
+  const data = saved.map((one) => ({ ...poolAndSize(vm, one), dataMib: one.dataMib }));
   return roomBesideProblem(state, host, needed, data, keepsData);
 }
 
-/** The further room for each volume of a backup. A new volume takes over the empty part of the old one. */
+/**
+ * Returns the additional pool space that each volume of a backup needs. The unused part of the old volume counts
+ * towards the new one.
+ */
 export function roomInPlace(vm: Vm, saved: readonly Saved[], host: Host): Filled[] {
   return saved.map((one) => {
-    const old = namesake(vm, one);
-    const { pool, sizeMib } = roomFor(vm, one);
+    const old = sameNamedVolume(vm, one);
+    const { pool, sizeMib } = poolAndSize(vm, one);
     const takenOverMib = old?.created && old.place?.hostId === host.id ? old.sizeMib - usedMib(old) : 0;
     return { pool, sizeMib: sizeMib - takenOverMib, dataMib: one.dataMib };
   });
 }
 
-/** `backupRestoreInPlace`. */
+/** Applies `backupRestoreInPlace`: creates the detached volumes and the job that fills them. */
 export function applyRestoreInPlace(tx: Transaction, command: BackupCommand<'backupRestoreInPlace'>): Verdict {
   const { name, of, atMs, start } = command;
   const { state, index } = tx;
@@ -170,7 +180,10 @@ export function applyRestoreInPlace(tx: Transaction, command: BackupCommand<'bac
   // A full quota must not keep a VM from getting back what it had.
   const lostMib = (old: VmVolume | undefined) => (old !== undefined && isLost(state, old) ? old.sizeMib : 0);
   const coming = [...command.volumes, ...emptiedVolumes(state, vm, command.volumes)];
-  const diskMib = coming.reduce((sum, one) => sum + roomFor(vm, one).sizeMib - lostMib(namesake(vm, one)), 0);
+  const diskMib = coming.reduce(
+    (sum, one) => sum + poolAndSize(vm, one).sizeMib - lostMib(sameNamedVolume(vm, one)),
+    0,
+  );
   const refusal = queueRefusal(state, name, host) ?? dataRefusal(state, name, failed, { adds: { diskMib } });
   if (refusal !== undefined || host === undefined) return refusal ?? unchanged();
   const volumes = coming.map((one, position) => {
@@ -181,7 +194,7 @@ export function applyRestoreInPlace(tx: Transaction, command: BackupCommand<'bac
       name: `restore-${position}`,
       madeAs: one.madeAs ?? one.name,
       fsType: one.fsType,
-      ...roomFor(vm, one),
+      ...poolAndSize(vm, one),
       created: true,
       writer: 0,
       origin: { type: 'outside', ...(one.dataMib !== undefined && { dataMib: one.dataMib }) },
@@ -204,22 +217,25 @@ function replacedVm(state: ClusterState, { name, uid }: Replaces): Vm | undefine
   return vm?.uid === uid && !vm.deleting ? vm : undefined;
 }
 
-/** A restore in place that can go on. */
+/** The state of a restore in place that can continue. */
 export interface Exchange {
   readonly vm: Vm;
   /** The new volumes under their own names, in the order of the backup. */
   readonly volumes: readonly StoredVolume[];
-  /** `fill`: a volume lacks its data. `stopping`: the host has yet to confirm the stop. */
+  /** The next step. `fill`: a volume still lacks its data. `stopping`: the host has yet to confirm the stop. */
   readonly next: 'fill' | 'stop' | 'stopping' | 'exchange';
 }
 
-function nextOf(state: ClusterState, vm: Vm, volumes: readonly StoredVolume[]): Exchange['next'] {
+function nextStep(state: ClusterState, vm: Vm, volumes: readonly StoredVolume[]): Exchange['next'] {
   if (volumes.some(({ origin }) => origin !== undefined)) return 'fill';
   if (vm.power === 'running') return 'stop';
   return (notStoppedRefusal(state, vm, '') ?? cloningRefusal(state, vm)) === undefined ? 'exchange' : 'stopping';
 }
 
-/** How far a restore in place is, or why it must fail. The VM and the new volumes may have changed since its request. */
+/**
+ * Returns the state of a restore in place, or a string that says why it must fail. The VM and the new volumes may have
+ * changed since the request.
+ */
 export function exchangeOf(state: ClusterState, { hostId }: BackupJob, replaces: Replaces): Exchange | string {
   const vm = replacedVm(state, replaces);
   if (vm === undefined) return `VM ${replaces.name} was deleted`;
@@ -228,16 +244,19 @@ export function exchangeOf(state: ClusterState, { hostId }: BackupJob, replaces:
     const stored = state.table('volume').get(uid);
     if (stored?.place?.hostId !== hostId || (stored.deleting ?? stored.moving ?? stored.replaced) !== undefined)
       return `its new volume ${uid} was moved or deleted`;
-    const { pool, sizeMib } = namesake(vm, { name }) ?? stored;
+    const { pool, sizeMib } = sameNamedVolume(vm, { name }) ?? stored;
     if (pool !== stored.pool || sizeMib > stored.sizeMib) return `volume ${name} has changed meanwhile: try again`;
     volumes.push(renamed(stored, name));
   }
   const problem = volumesProblem(state, vm, volumes) ?? placeProblem(state, vm, volumes, hostId);
   if (problem !== undefined) return `VM ${vm.name} has changed meanwhile, and now ${problem}`;
-  return { vm, volumes, next: nextOf(state, vm, volumes) };
+  return { vm, volumes, next: nextStep(state, vm, volumes) };
 }
 
-/** Gives a stopped VM its new volumes. Each continues the line of the old one. Returns the uids of the kept old ones. */
+/**
+ * Gives a stopped VM its new volumes. Each continues the history (`line`) of the volume that it replaces. Returns the
+ * uids of the old volumes that are kept.
+ */
 export function exchangeVolumes(
   tx: Transaction,
   { backup }: BackupJob,
@@ -247,7 +266,7 @@ export function exchangeVolumes(
   const { vm, volumes } = exchange;
   const replaced: Replacement[] = [];
   for (const [position, stored] of volumes.entries()) {
-    const old = namesake(vm, stored);
+    const old = sameNamedVolume(vm, stored);
     if (old === undefined) {
       tx.put(stored);
       continue;
@@ -262,9 +281,9 @@ export function exchangeVolumes(
     };
     replaced.push({ old, next, oldLine: oldLineAt(tx.index, position) });
   }
-  leaveNewerRounds(tx, 0, replaced);
+  detachNewerRounds(tx, 0, replaced);
   tx.put({ ...withRestored(vm, replaced), ...(backup && { restoredFrom: backup }) });
-  for (const { old } of replaced) if (!old.created) letGo(tx, vm, old, false);
+  for (const { old } of replaced) if (!old.created) detachOrDelete(tx, vm, old, false);
   const withData = replaced.filter(({ old }) => old.created);
   return storeReplaced(tx, vm.name, withData, { by: 'restore', afterMs: atMs });
 }
@@ -274,7 +293,7 @@ export function isLost(state: ClusterState, { missing, place }: VmVolume): boole
   return missing === true || (place !== undefined && state.host(place.hostId) === undefined);
 }
 
-/** What has become of the old volumes with these uids. */
+/** Tells the user which of the old volumes with these uids are kept, and which are lost. */
 export function keptText(state: ClusterState, uids: readonly string[]): string {
   const volumes = uids.flatMap((uid) => state.table('volume').get(uid) ?? []);
   const lost = volumes.filter((one) => isLost(state, one)).map(({ uid }) => uid);
@@ -289,7 +308,10 @@ export function keptText(state: ClusterState, uids: readonly string[]): string {
   return parts.filter(Boolean).join('; ') || 'it had no data before';
 }
 
-/** The end of the job. After a failure, the new volumes go, and a VM that the job has stopped runs again. */
+/**
+ * Finishes a restore in place. After a failure, deletes the new volumes and restarts the VM if the job has stopped it.
+ * After a success, starts the VM if that was requested.
+ */
 export function endInPlace(tx: Transaction, replaces: Replaces, ok: boolean): void {
   if (!ok) for (const { uid } of replaces.volumes) applyVolumeDelete(tx, { type: 'volumeDelete', uid });
   const vm = replacedVm(tx.state, replaces);

@@ -7,7 +7,10 @@ import { findProject } from '../project/find.ts';
 import type { ClusterState } from '../state/state.ts';
 import { BACKUPS_MAX, isReader, RESTORES_MAX } from './turns.ts';
 
-/** Schedules and active jobs have their target. No host runs too many, and only readers run beside a prune. */
+/**
+ * Adds violations to `found`. Schedules and active jobs must have their target, no host may run too many jobs, and only
+ * readers may run during a prune.
+ */
 export function checkBackups(state: ClusterState, found: string[]): void {
   const targets = state.table('backuptarget');
   for (const { name, settings } of state.table('backupschedule').all()) {

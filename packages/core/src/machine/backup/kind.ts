@@ -1,4 +1,4 @@
-/** Backup targets, schedules and jobs. */
+/** Registers the backup commands with the state machine: the command format, the permission and the handler of each. */
 import { kind } from '../kind.ts';
 import { BACKUP_COMMANDS } from './commands.ts';
 import { applyRestoreInPlace } from './in-place.ts';

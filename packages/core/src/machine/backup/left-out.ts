@@ -14,12 +14,12 @@ import { clip } from '../state/transaction.ts';
 
 type Rule = LeftOut['rule'];
 
-/** One change of a spec. */
+/** A change that leaves one setting out of a spec, so that the VM can be restored. */
 export interface Drop {
   /** The volume that gets another pool. */
   readonly moves?: { readonly volume: string; readonly pool: string };
   readonly rule: Rule;
-  /** The setting, as text after "without". */
+  /** The setting, worded to follow "without" in a message. */
   readonly what: string;
   readonly why: string;
   readonly apply: (spec: VmSpec) => VmSpec;
@@ -48,16 +48,19 @@ function withoutPair(labels: VmSpec['labels'], pair: string): VmSpec['labels'] {
 /** Removes items from a list of rules. The schema allows no empty list. */
 function withoutRules<Field extends 'features' | 'near' | 'apart' | 'limits'>(
   field: Field,
-  goes: (one: NonNullable<Placement[Field]>[number]) => boolean,
+  shouldRemove: (one: NonNullable<Placement[Field]>[number]) => boolean,
 ): Drop['apply'] {
   return (spec) => {
     const all: readonly NonNullable<Placement[Field]>[number][] = spec.placement[field] ?? [];
-    const rest = all.filter((one) => !goes(one));
+    const rest = all.filter((one) => !shouldRemove(one));
     return { ...spec, placement: rest.length > 0 ? { ...spec.placement, [field]: rest } : omit(spec.placement, field) };
   };
 }
 
-/** The spec for any host. That must not make the VM fail over, which a pinned one does not by default. */
+/**
+ * Returns the spec without its pinned host. The failover mode is preserved: a pinned VM does not fail over by default,
+ * and unpinning must not change that.
+ */
 export function unpinned(spec: VmSpec): VmSpec {
   const free = { ...spec, placement: omit(spec.placement, 'host') };
   return vmFailover(free) === vmFailover(spec) ? free : { ...free, failover: vmFailover(spec) };
@@ -86,7 +89,7 @@ export function dropPool(volume: string, from: string, pool: string, why: string
   };
 }
 
-/** Takes a secret from a VM. A guest that misses one might make itself new keys, so it does not start. */
+/** Removes a secret from a VM. The VM stays stopped, because a guest that lacks a secret might generate new keys. */
 export function dropSecret(vm: string, secret: string): Drop {
   const apply = (spec: VmSpec): VmSpec => {
     const secrets = spec.secrets?.filter((one) => one !== secret) ?? [];
@@ -96,7 +99,10 @@ export function dropSecret(vm: string, secret: string): Drop {
   return { rule: 'secret', what: `--secret ${secret}`, why, apply, stops: true };
 }
 
-/** Takes a device or a folder from a VM. It does not start: it would write to its own disk, or forget what the device knew. */
+/**
+ * Removes a device or a shared folder from a VM. The VM stays stopped, because the guest would write to its own disk
+ * instead, or lose the state that the device holds.
+ */
 export function dropDevice(spec: VmSpec, name: string, why: string): Drop {
   const apply = (now: VmSpec): VmSpec => {
     if (now.source.kind !== 'inline') return now;
@@ -112,7 +118,7 @@ export function dropDevice(spec: VmSpec, name: string, why: string): Drop {
   return { rule, what: `--${rule} ${name}`, why, apply, stops: true };
 }
 
-/** Empties the drives that have an image. */
+/** Empties the CD-ROM drives that hold the image `ref`. */
 export function dropCdrom(vm: string, ref: string): Drop {
   const apply = ({ source, ...rest }: VmSpec): VmSpec => {
     if (source.kind !== 'inline' || source.boot === undefined) return { ...rest, source };
@@ -141,7 +147,7 @@ export function dropAddress({ source: { kind } }: VmSpec, address: string, why: 
   return { rule: 'address', what: `address ${address}`, why, apply, ...(kind === 'flake' && { stops: true }) };
 }
 
-/** Leaves a forward only its port on the host. */
+/** Removes the cluster port from a forward, which keeps only its port on the host. */
 export function dropClusterPort(claim: PortClaim, why: string): Drop {
   const apply = ({ source, ...rest }: VmSpec): VmSpec => {
     if (source.kind !== 'inline') return { ...rest, source };
@@ -313,7 +319,7 @@ function flagsOf(rule: Rule, spec: VmSpec): string[] {
   return [...source.interfaces.map((one) => `--net ${interfaceText(one)}`), ...ports];
 }
 
-/** What a user should know beside the way back. */
+/** Further advice for each rule, shown after the instructions for putting the setting back. */
 const EFFECTS: { readonly [R in Rule]?: string } = {
   label: 'Schedules and network rules with that label do not select it',
   failover: 'It must be stopped for that change',
@@ -328,7 +334,10 @@ export function dropsText(drops: readonly Drop[]): string {
   return `${all('what', ', ')}: ${all('why', '; ')}`;
 }
 
-/** One report for each rule. `wanted` is the spec before the changes. */
+/**
+ * Returns one message for each rule, which says what was left out and how to put it back. `wanted` is the spec before
+ * the drops.
+ */
 export function reportsOf(name: string, wanted: VmSpec, drops: readonly Drop[]): LeftOut[] {
   return [...Map.groupBy(drops, ({ rule }) => rule)].map(([rule, some]) => {
     const flags = flagsOf(rule, wanted);

@@ -1,6 +1,6 @@
 /**
- * Finds the backups that need a new snapshot. That of a running guest may end with the guest's process, and any
- * snapshot may stay behind on a lost host.
+ * Finds the backup jobs that need a new snapshot. The snapshot of a running guest may vanish when the guest's process
+ * ends, and any snapshot may be stranded on a lost host.
  */
 import { backoffDelay } from '../../base/backoff.ts';
 import type { BackupJob } from '../../model/backup/backup-job.ts';
@@ -12,12 +12,15 @@ import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { changingPool } from '../volume/volume-of.ts';
 import { dataHostId } from './due.ts';
-import { hasRested, RETRY_BACKOFF } from './retries.ts';
+import { isBackoffOver, RETRY_BACKOFF } from './retries.ts';
 
 /** Maximum number of further snapshots for one backup. */
 export const RENEWALS_MAX = 10;
 
-/** The VM whose new snapshot a job needs. Undefined when the job has its snapshot, or will get no other. */
+/**
+ * Returns the job's VM if the job needs a new snapshot of it. Undefined if the job has its snapshot, or will not get
+ * another.
+ */
 export function awaitedVm(state: ClusterState, job: BackupJob): Vm | undefined {
   const { type, saved, hostId, retries: { snapshots = 0 } = {} } = job;
   if (type !== 'backup' || job.snapshot === undefined || snapshots >= RENEWALS_MAX || !inForce(state, 8))
@@ -27,16 +30,17 @@ export function awaitedVm(state: ClusterState, job: BackupJob): Vm | undefined {
   const snapshot = state.table('snapshot').get(job.snapshot);
   const hasLeft = dataHostId(vm) !== hostId;
   if (snapshot === undefined || (hasLeft && state.host(hostId)?.reachable !== true)) return vm;
-  // When the first snapshot fails where the VM still is, its user must hear why.
+  // If the first snapshot fails and the VM has not moved, there is no renewal, so that the user learns the cause.
   if (snapshot.failure !== undefined) return hasLeft || snapshots > 0 ? vm : undefined;
   return isPending(snapshot) || canRead(snapshot, hostId) ? undefined : vm;
 }
 
-/** The VM of which a job gets a new snapshot at the wall-clock time `nowMs`. */
+/** Returns the job's VM if a new snapshot of it is due at the wall-clock time `nowMs`. */
 export function dueRenewal(state: ClusterState, job: BackupJob, nowMs: number): Vm | undefined {
   const vm = awaitedVm(state, job);
-  if (vm === undefined || !hasRested(job, nowMs)) return undefined;
-  // A host that can be asked may have read all it needs. One that cannot may come back with the VM.
+  if (vm === undefined || !isBackoffOver(job, nowMs)) return undefined;
+  // A running job on a reachable host may already have read all that it needs. An unreachable host that still has the
+  // VM may come back.
   const isReachable = state.host(job.hostId)?.reachable === true;
   if (isReachable ? job.state === 'running' : dataHostId(vm) === job.hostId) return undefined;
   if (isRenaming(vm) || isLeaving(vm) || isArriving(vm) || (streamOf(vm) ?? vm.volumeTransfer) !== undefined)

@@ -1,6 +1,7 @@
 /**
- * When the maintenance tasks of a schedule are due. The leader asks this before it proposes, and `apply` asks again. A time in
- * the future counts as long ago, so a wrong clock costs an extra job, and stops none.
+ * Decides when the maintenance tasks of a backup schedule are due: copies to a second target, checks of a target, and
+ * test boots. The leader checks this before it proposes a command, and `apply` checks it again. A time in the future
+ * counts as long ago, so a wrong clock causes an extra job but never prevents one.
  */
 import { type BackoffLimits, backoffDelay } from '../../base/backoff.ts';
 import type { BackupJob } from '../../model/backup/backup-job.ts';
@@ -17,7 +18,10 @@ import { goodIn, scheduledOf } from './record.ts';
 
 const HOUR_MS = 3_600_000;
 const COPY_RETRIES: BackoffLimits = [HOUR_MS / 4, 4 * HOUR_MS];
-/** A check or a test reads much. So it first waits this many ms after a failure, and at last its whole interval. */
+/**
+ * The first back-off in ms after a failed check or test. It is long because they read much data, and it grows up to the
+ * task's interval.
+ */
 const CHECK_RETRY_MS = 6 * HOUR_MS;
 /** A copy waits at most this many ms for the other backups of its schedule. */
 const GATHER_MS = HOUR_MS;
@@ -28,11 +32,15 @@ export function intervalMs({ settings }: BackupSchedule, type: MaintenanceTask['
   return (days ?? 0) * 24 * HOUR_MS;
 }
 
-/** Whether a schedule has copies to make in this target, and nothing shows that it answers. */
+/**
+ * Whether a schedule still has backups to copy to `target`, and no partly successful copy has shown that the target
+ * works.
+ */
 export function isFilling({ followUps = [] }: BackupSchedule, target: string): boolean {
   return followUps.some((one) => one.target === target && one.behindIndex !== undefined && !one.isPartial);
 }
 
+/** Whether the back-off after the last failure is over. True if nothing has failed. */
 function hasWaited({ failed }: Attempts, limits: BackoffLimits, nowMs: number): boolean {
   if (failed === undefined || failed.count === 0) return true;
   return nowMs - latest(nowMs, [failed.atMs]) >= backoffDelay(failed.count, limits);
@@ -82,14 +90,14 @@ export function testedVms(state: ClusterState, schedule: BackupSchedule): Vm[] {
 }
 
 /**
- * The VM whose last good backup a schedule tests next. A VM that has changed waits for its next backup. So a test
- * boots the spec of its backup, and yet no spec that the cluster has given up.
+ * Returns the VM whose last good backup a schedule tests next. A VM whose spec has changed waits for its next backup. A
+ * test boots the spec in the backup, and must not boot a spec that the cluster has since replaced.
  */
 export function dueTest(state: ClusterState, schedule: BackupSchedule, nowMs: number): Vm | undefined {
   const { name, settings } = schedule;
   const due = testedVms(state, schedule).find((vm) => {
     if (goodIn(vm, settings.target)?.generation !== vm.generation) return false;
-    // After the loss of a host, real restores need the room.
+    // After the loss of a host, real restores need the free capacity.
     if (state.host(dataHostId(vm))?.reachable !== true) return false;
     return isCheckDue(scheduledOf(vm, name).test ?? {}, intervalMs(schedule, 'test'), nowMs);
   });
@@ -97,7 +105,10 @@ export function dueTest(state: ClusterState, schedule: BackupSchedule, nowMs: nu
   return activeJobs(state).some(({ type, target }) => type === 'test' && target === settings.target) ? undefined : due;
 }
 
-/** Before format 8, the scheduled checks for which a restore waits. They end, and begin again later. */
+/**
+ * Returns the scheduled checks that block a restore from their target. They are cancelled, and start again later. From
+ * command format 8 on, there are none.
+ */
 export function displacedChecks(state: ClusterState): BackupJob[] {
   if (inForce(state, 8)) return [];
   const jobs = activeJobs(state);
@@ -110,13 +121,13 @@ export function getsCopies(state: ClusterState, target: string): boolean {
   return [...state.table('backupschedule').all()].some(({ settings }) => settings.copyTo === target);
 }
 
-/** The same, and no schedule backs up to it. */
+/** Whether a schedule copies to this target, and no schedule backs up to it directly. */
 export function getsOnlyCopies(state: ClusterState, target: string): boolean {
   const schedules = [...state.table('backupschedule').all()];
   return getsCopies(state, target) && schedules.every(({ settings }) => settings.target !== target);
 }
 
-/** Whether the prune of a target waits for its next copy, which uses the data of a failed one. */
+/** Whether the prune of a target must wait for the next copy, which reuses the data that a failed copy has left. */
 export function awaitsCopy(state: ClusterState, target: string): boolean {
   const schedules = [...state.table('backupschedule').all()];
   return getsOnlyCopies(state, target) && schedules.some((schedule) => isFilling(schedule, target));

@@ -1,4 +1,4 @@
-/** Records how the maintenance tasks of schedules have gone. */
+/** Records the results of a backup schedule's maintenance tasks (copies, checks and tests) in its `followUps`. */
 
 import type { BackupJob } from '../../model/backup/backup-job.ts';
 import type { Attempts, MaintenanceTask } from '../../model/backup/backup-maintenance.ts';
@@ -25,8 +25,11 @@ export function putSchedule(tx: Transaction, { followUps: known = [], ...schedul
   return tx.put({ ...schedule, ...(followUps.length > 0 && { followUps }) });
 }
 
-/** A new time of the schedule ends the wait after a failed copy. */
-function behind(tx: Transaction, copy: MaintenanceTask, slotMs: number): MaintenanceTask {
+/**
+ * Marks a copy task as behind, because there is a new backup to copy. If the last failure was before the scheduled time
+ * `slotMs`, its back-off ends.
+ */
+function markBehind(tx: Transaction, copy: MaintenanceTask, slotMs: number): MaintenanceTask {
   const { failed, behindIndex, sinceMs } = copy;
   return {
     ...copy,
@@ -36,15 +39,16 @@ function behind(tx: Transaction, copy: MaintenanceTask, slotMs: number): Mainten
   };
 }
 
-/** A schedule has made a good backup for its time `slotMs`. */
+/** Records that a schedule has made a good backup for the scheduled time `slotMs`. */
 export function noteScheduledBackup(tx: Transaction, schedule: BackupSchedule, job: BackupJob, slotMs: number): void {
   const agingIndex = Math.min(job.index, schedule.agingIndex ?? job.index);
   if (!inForce(tx.state, 7) || (agingIndex === schedule.agingIndex && schedule.settings.copyTo === undefined)) return;
-  const followUps = schedule.followUps?.map((one) => (one.type === 'copy' ? behind(tx, one, slotMs) : one));
+  const followUps = schedule.followUps?.map((one) => (one.type === 'copy' ? markBehind(tx, one, slotMs) : one));
   tx.put({ ...schedule, agingIndex, ...(followUps && { followUps }) });
 }
 
-function attempted({ passedAtMs, failed }: Attempts, atMs: number, { ok, message }: Result): Attempts {
+/** Returns the record of attempts after one more attempt, which ended at `atMs`. */
+function withAttempt({ passedAtMs, failed }: Attempts, atMs: number, { ok, message }: Result): Attempts {
   if (ok) return { passedAtMs: atMs };
   const count = (failed?.count ?? 0) + 1;
   return { ...(passedAtMs !== undefined && { passedAtMs }), failed: { atMs, count, message: clip(message, 512) } };
@@ -53,20 +57,27 @@ function attempted({ passedAtMs, failed }: Attempts, atMs: number, { ok, message
 /** Records a test of a VM that has ended at `atMs`. */
 export function noteTest(tx: Transaction, vm: Vm, schedule: string, atMs: number, result: Result): void {
   const scheduled = scheduledOf(vm, schedule);
-  putScheduled(tx, vm, { ...scheduled, test: attempted(scheduled.test ?? {}, atMs, result) });
+  putScheduled(tx, vm, { ...scheduled, test: withAttempt(scheduled.test ?? {}, atMs, result) });
 }
 
+/**
+ * Returns a task's record after its job has ended. A copy stays behind if the job failed, or if a backup was made after
+ * the job was created.
+ */
 function afterJob(before: MaintenanceTask, job: BackupJob, atMs: number, result: Result): MaintenanceTask {
   const { type, target, sinceMs, behindIndex } = before;
-  const next = { type, target, sinceMs, ...attempted(before, atMs, result) };
+  const next = { type, target, sinceMs, ...withAttempt(before, atMs, result) };
   if (behindIndex === undefined || (result.ok && behindIndex < job.index)) return next;
   if (result.ok) return { ...next, behindIndex, sinceMs: job.createdAtMs };
-  // A copy stores the state as its last step.
+  // A copy job stores the cluster's state last. If it got that far, only some backups failed to copy.
   return { ...next, behindIndex, ...(result.state && { isPartial: true }) };
 }
 
-/** Schedules share the checks of a target. A user's check or test counts if it has done the same work, and passed. */
-function counts(job: BackupJob, { ok }: Result, schedule: BackupSchedule, vm: Vm | undefined): boolean {
+/**
+ * Whether a job counts as a run of this schedule's task. Schedules share the checks of a target. A user's check or test
+ * counts if it did the same work, and passed.
+ */
+function countsForSchedule(job: BackupJob, { ok }: Result, schedule: BackupSchedule, vm: Vm | undefined): boolean {
   if (job.schedule === schedule.name || (job.type === 'verify' && job.schedule !== undefined)) return true;
   if (!ok || job.type === 'copy') return false;
   if (job.type === 'verify') return job.backup === undefined;
@@ -75,13 +86,14 @@ function counts(job: BackupJob, { ok }: Result, schedule: BackupSchedule, vm: Vm
 
 /** Records the end of a job in each schedule for which it counts. */
 export function noteMaintenance(tx: Transaction, job: BackupJob, result: Result): void {
-  // The leader's clock has dated the job, and decides about the next. By another clock, that might always be due.
+  // Derive the end time from the leader's clock, which dated the job and decides when the next is due. With a time from
+  // another clock, the next job might always be due.
   const atMs = result.tookMs === undefined ? tx.atMs : job.createdAtMs + result.tookMs;
   for (const schedule of [...tx.state.table('backupschedule').all()]) {
     const { followUps = [] } = schedule;
     const own = followUps.find(({ type, target }) => type === job.type && target === job.target);
     const vm = tx.state.vm(job.vm);
-    if (own === undefined || !counts(job, result, schedule, vm)) continue;
+    if (own === undefined || !countsForSchedule(job, result, schedule, vm)) continue;
     if (own.type !== 'test')
       tx.put({
         ...schedule,

@@ -1,4 +1,4 @@
-/** Creates the jobs for the maintenance tasks of schedules. Each command is void unless its work is due. */
+/** Creates the jobs for the maintenance tasks of backup schedules. Each command is ignored unless its task is due. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Entry } from '../kind.ts';
 import type { Transaction } from '../state/transaction.ts';

@@ -1,4 +1,7 @@
-/** The life of a job, from its start to its end. Every end passes through {@link endJob}, which leaves nothing behind. */
+/**
+ * Applies the commands that take a backup job from its start to its end. Every job ends through {@link endJob}, which
+ * cleans up after it.
+ */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type BackupJob, isActive } from '../../model/backup/backup-job.ts';
@@ -19,7 +22,7 @@ import { endInPlace, exchangeOf, exchangeVolumes, keptText } from './in-place.ts
 import { awaitedVm } from './lost-snapshot.ts';
 import { displacedChecks } from './maintenance-due.ts';
 import { noteMaintenance, noteScheduledBackup } from './maintenance-record.ts';
-import { addPrune, markUntidy, takeMark } from './prunes.ts';
+import { addPrune, markUntidy, takeUntidyFlag } from './prunes.ts';
 import { activeJobs } from './queue.ts';
 import { noteFailure, putBackups, putScheduled, scheduledOf, withFailure } from './record.ts';
 import { hasRetryLeft, isRetried, pause, RESTARTS_MAX, retriesOf } from './retries.ts';
@@ -53,6 +56,7 @@ function isAsSaved({ state }: Transaction, { saved, snapshot = '' }: BackupJob, 
   return same(saved?.spec, vm.spec) && same(uids(state.table('snapshot').get(snapshot)?.parts), uids(volumes));
 }
 
+/** Records the outcome of a backup job on its VM and its schedule. */
 function endBackup(tx: Transaction, job: BackupJob, target: string, { ok, message, made }: Outcome): void {
   const found = vmOf(tx, job);
   const schedule = tx.state.table('backupschedule').get(job.schedule);
@@ -92,6 +96,7 @@ function takeBack(tx: Transaction, vm: Vm): void {
   applyVmDelete(tx, { type: 'vmDelete', name: vm.name });
 }
 
+/** Finishes a restore or an import. After a failure, the new VM is deleted unless all its volumes have their data. */
 function endRestore(tx: Transaction, job: BackupJob, name: string, { ok, message }: Outcome): void {
   const vm = vmOf(tx, job);
   const source = job.backup === undefined ? 'a file' : `backup ${shortId(job.backup)}`;
@@ -109,13 +114,17 @@ function endRestore(tx: Transaction, job: BackupJob, name: string, { ok, message
   if (isWhole && vm?.room === 'kept') tx.put(withRoom(vm));
 }
 
-/** A backup no longer counts as the last good one of its VM. Returns the VM if it did. */
+/**
+ * Stops counting a backup as the last good one of its VM. Returns the updated VM, or undefined if the backup did not
+ * count as that.
+ */
 function forgetGood(tx: Transaction, job: Pick<BackupJob, 'vm' | 'backup'>): Vm | undefined {
   const owner = tx.state.vm(job.vm);
   if (owner?.backups?.good.some(({ id }) => id === job.backup) !== true) return undefined;
   return putBackups(tx, owner, { ...owner.backups, good: owner.backups.good.filter(({ id }) => id !== job.backup) });
 }
 
+/** Records a failure for each last good backup that a prune did not find in the repository. */
 function noteVanished(tx: Transaction, { type, target, host }: BackupJob, end: BackupCommand<'backupEnd'>): void {
   if (type !== 'prune' || target === undefined) return;
   for (const one of end.vanished ?? []) {
@@ -133,6 +142,7 @@ const REASONS = {
   copy: 'BackupCopy',
 } as const;
 
+/** Finishes a test, check, deletion, prune or copy. The temporary VM of a test is deleted. */
 function endOther(tx: Transaction, job: BackupJob, type: keyof typeof REASONS, outcome: Outcome): void {
   const { ok, message } = outcome;
   const copy = vmOf(tx, job);
@@ -154,13 +164,16 @@ export function dropSnapshots(tx: Transaction): number {
   return needless.length;
 }
 
-/** When a job finds no room or gets no snapshot, the bases of its VM may be what fills the pool. Returns whether there were any. */
+/**
+ * Deletes the VM's base snapshots (kept for incremental backups) if the job found the pool full or got no snapshot,
+ * because they may be what fills the pool. Returns whether it deleted any.
+ */
 function dropBases(tx: Transaction, job: BackupJob, { isPoolFull }: Outcome): boolean {
   const vm = vmOf(tx, job);
   const hasFailed = tx.state.table('snapshot').get(job.snapshot)?.failure !== undefined;
   const idle =
     vm !== undefined && (hasFailed || isPoolFull) && inForce(tx.state, 6) ? idleBases(tx.state, vm, job) : [];
-  // An ended view takes no room.
+  // A snapshot that was taken as a temporary view of the volumes uses no space once the view has ended.
   const bases = idle.filter((base) => !hasViewed(base, base.hostId));
   for (const base of bases) tx.delete(base);
   return bases.length > 0;
@@ -188,20 +201,20 @@ function mayLeaveData({ type, starts }: BackupJob): boolean {
   return type === 'prune' || (starts > 0 && (type === 'backup' || type === 'delete' || type === 'copy'));
 }
 
-/** Ends a job without the word of its host. */
+/** Fails a job without a report from its host. */
 export function giveUp(tx: Transaction, job: BackupJob, message: string): void {
   endJob(tx, job, { ok: false, message });
   if (job.type === 'backup' && job.starts > 0 && inForce(tx.state, 8)) keepUnfinished(tx, job);
   else if (inForce(tx.state, 6) && mayLeaveData(job)) markUntidy(tx, job.target, job.hostId);
 }
 
-/** Ends a maintenance task without a result, so that it counts for no schedule. */
+/** Cancels the job of a maintenance task, so that it counts as neither a pass nor a failure for any schedule. */
 export function callOff(tx: Transaction, { schedule: _, ...job }: BackupJob, message: string): void {
   giveUp(tx, job, message);
 }
 
-/** A job that begins an attempt. Undefined when n3xd has ended too often during it. */
-function attempted(tx: Transaction, { paused: _, ...job }: BackupJob): BackupJob | undefined {
+/** Returns the job as it is at the start of a new attempt. Undefined if n3xd has stopped too often during the job. */
+function beginAttempt(tx: Transaction, { paused: _, ...job }: BackupJob): BackupJob | undefined {
   if (!isRetried(tx.state, job)) return job.starts >= RESTARTS_MAX ? undefined : job;
   if (job.state === 'waiting' && job.retries === undefined) return takeSlices(tx, job);
   const { isUnreadable, ...before } = retriesOf(job);
@@ -220,14 +233,14 @@ export function applyBackupStart(tx: Transaction, command: BackupCommand<'backup
   if (job.state === 'waiting' && awaitedVm(tx.state, job) !== undefined) return unchanged();
   const other = jobInTheWay(tx.state, job, activeJobs(tx.state));
   if (other !== undefined) return no(ERROR_CODES.conflict, `job ${job.name} must wait for job ${other.name}`);
-  const next = attempted(tx, job);
+  const next = beginAttempt(tx, job);
   if (next === undefined) {
     giveUp(tx, job, `n3xd on ${job.host} has stopped ${RESTARTS_MAX} times during this job`);
     return done();
   }
   // From now on the backup may be gone, however the job ends.
   if (job.type === 'delete' && inForce(tx.state, 6)) forgetGood(tx, job);
-  tx.put({ ...(job.type === 'prune' ? takeMark(tx, next) : next), state: 'running', starts: job.starts + 1 });
+  tx.put({ ...(job.type === 'prune' ? takeUntidyFlag(tx, next) : next), state: 'running', starts: job.starts + 1 });
   return done();
 }
 
@@ -263,8 +276,10 @@ export function applyBackupExchange(tx: Transaction, command: BackupCommand<'bac
   return done();
 }
 
-/** Lets a job wait for its next slice or attempt, if it has one. Returns whether it does. */
-function goesOn(tx: Transaction, job: BackupJob, end: BackupCommand<'backupEnd'>): boolean {
+/**
+ * Puts a job back to waiting if it has another slice to check, or may be retried. Returns whether the job continues.
+ */
+function requeue(tx: Transaction, job: BackupJob, end: BackupCommand<'backupEnd'>): boolean {
   const { ok, slices, isUnreadable } = end;
   if (!isRetried(tx.state, job)) return false;
   if (ok) {
@@ -272,7 +287,8 @@ function goesOn(tx: Transaction, job: BackupJob, end: BackupCommand<'backupEnd'>
     if (slices !== undefined) tx.put({ ...rest, state: 'waiting', slices });
     return slices !== undefined;
   }
-  // A prune, also of another cluster, may have moved the data. Only a second attempt tells that from damage.
+  // A prune, even one by another cluster, may have moved the data. Only a second attempt can tell that apart from
+  // damage.
   const mayBeSound = isUnreadable === true && isReader(job) && retriesOf(job).isUnreadable !== true;
   const mayPass = (end.isPassing === true && hasRetryLeft(job)) || (mayBeSound && hasRetryLeft(job, true));
   if (!mayPass && !(end.isPassing && awaitedVm(tx.state, job))) return false;
@@ -291,7 +307,10 @@ function leavesUnused(tx: Transaction, job: BackupJob, end: BackupCommand<'backu
   return false;
 }
 
-/** `backupEnd`. A prune follows a scheduled backup, a copy, and a backup that has left data for which nobody has a use. */
+/**
+ * Applies `backupEnd`. Queues a prune after a scheduled backup, after a copy, and after a backup that has left unused
+ * data.
+ */
 export function applyBackupEnd(tx: Transaction, command: BackupCommand<'backupEnd'>): Verdict {
   const found = ownJob(tx, command);
   // Only the exchange of the volumes completes a restore in place.
@@ -299,7 +318,7 @@ export function applyBackupEnd(tx: Transaction, command: BackupCommand<'backupEn
   if (command.starts !== undefined && (found.state !== 'running' || found.starts !== command.starts))
     return unchanged();
   const job = { ...found, bytes: command.bytes, ...(command.progress && { progress: command.progress }) };
-  if (goesOn(tx, job, command)) return done();
+  if (requeue(tx, job, command)) return done();
   noteVanished(tx, job, command);
   endJob(tx, job, command);
   noteTargetProblems(tx, job, command);
@@ -317,13 +336,16 @@ export function applyBackupEnd(tx: Transaction, command: BackupCommand<'backupEn
   return done();
 }
 
-/** `backupCancel`. A cancelled prune does not return by itself. */
+/**
+ * Applies `backupCancel`. A cancelled prune also clears the target's `untidy` flag, so that it is not queued again
+ * automatically.
+ */
 export function applyBackupCancel(tx: Transaction, { job: name }: BackupCommand<'backupCancel'>): Verdict {
   const job = tx.state.table('backup').get(name);
   if (job === undefined) return unknown('job', name);
   if (!isActive(job)) return unchanged();
   const message = 'a user has cancelled it';
-  if (job.type === 'prune') endJob(tx, takeMark(tx, job), { ok: false, message });
+  if (job.type === 'prune') endJob(tx, takeUntidyFlag(tx, job), { ok: false, message });
   else giveUp(tx, job, message);
   return done();
 }

@@ -1,6 +1,6 @@
 /**
- * When a target is pruned. A target is untidy while it may hold data that nothing needs. A prune takes that mark when it
- * starts, and puts it back when it fails. So no failure leaves such data behind for ever.
+ * Queues the prunes of backup targets. A target has the flag `untidy` while it may hold data that nothing needs. A
+ * prune clears the flag when it starts, and sets it again if it fails. So no failure leaves such data behind for ever.
  */
 import type { BackupJob } from '../../model/backup/backup-job.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -12,13 +12,13 @@ export function hasPrune(state: ClusterState, target: string): boolean {
   return activeJobs(state).some((job) => job.type === 'prune' && job.target === target);
 }
 
-/** Marks a target. `hostId` should prune it, because that host has reached it before. */
+/** Marks a target as untidy. `hostId` should prune it, because that host has reached it before. */
 export function markUntidy(tx: Transaction, name: string | undefined, hostId?: number): void {
   const target = tx.state.table('backuptarget').get(name);
   if (target !== undefined) tx.put({ ...target, untidy: hostId === undefined ? {} : { hostId } });
 }
 
-/** Creates a prune, unless there is one. */
+/** Queues a prune of the target, unless it has an active one. Returns whether a job was added. */
 export function addPrune(tx: Transaction, target: string | undefined, hostId: number): boolean {
   const host = tx.state.host(hostId);
   if (target === undefined || host === undefined || hasPrune(tx.state, target)) return false;
@@ -26,8 +26,10 @@ export function addPrune(tx: Transaction, target: string | undefined, hostId: nu
   return true;
 }
 
-/** A prune that starts. If its target is untidy, it takes over that mark. */
-export function takeMark(tx: Transaction, job: BackupJob): BackupJob {
+/**
+ * Clears the `untidy` flag of a prune's target, and returns the job. If the flag was set, the job becomes a full prune.
+ */
+export function takeUntidyFlag(tx: Transaction, job: BackupJob): BackupJob {
   const found = tx.state.table('backuptarget').get(job.target);
   if (found?.untidy === undefined) return job;
   const { untidy: _, ...target } = found;

@@ -28,7 +28,7 @@ export function queueRefusal(state: ClusterState, vm: string, host: Host | undef
   return no(ERROR_CODES.refused, `project ${project} has ${ACTIVE_MAX} unfinished backup jobs: wait for them`);
 }
 
-type Asked = Pick<BackupJob, 'type'> &
+type JobRequest = Pick<BackupJob, 'type'> &
   Partial<
     Pick<
       BackupJob,
@@ -47,7 +47,7 @@ type Asked = Pick<BackupJob, 'type'> &
   >;
 
 /** Stores a new job, and forgets the oldest ended ones. One entry may create one job. */
-export function addJob(tx: Transaction, host: Host, asked: Asked): BackupJob {
+export function addJob(tx: Transaction, host: Host, asked: JobRequest): BackupJob {
   const ended = [...tx.state.table('backup').all()].filter((job) => !isActive(job));
   for (const job of ended.sort((a, b) => b.modifiedIndex - a.modifiedIndex).slice(ENDED_KEPT)) tx.delete(job);
   const owner = asked.creates?.name ?? asked.vm ?? asked.schedule;

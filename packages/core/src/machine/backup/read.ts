@@ -1,4 +1,7 @@
-/** Requests about stored backups: restore, test, verify and delete. An import is a restore from a file. */
+/**
+ * Applies the commands that work on stored backups: restore, test, verify, prune and delete. An import is a restore
+ * from a file.
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import type { VmVolume } from '../../model/volume/volume.ts';
@@ -14,14 +17,20 @@ import { addJob, queueRefusal } from './queue.ts';
 import { placeVolumes, putRestored } from './restored-vm.ts';
 import { unknownTarget } from './unknown.ts';
 
-/** The text for a restore whose name is taken. `isBackup`: the data is a backup of that VM. */
+/**
+ * Returns the error message for a restore whose VM name is taken. `isBackup` says that the data is a backup of that
+ * same VM.
+ */
 export function takenText(name: string, isBackup: boolean): string {
   const other = isBackup ? 'replace its data with --in-place' : 'delete it first';
   return `VM ${name} exists: choose another name with --as, or ${other}`;
 }
 
-/** The VM with volumes that wait for their images. */
-function waiting(vm: Vm, { labels, dataMib, excluded }: BackupCommand<'backupRestore'>): Vm {
+/**
+ * Returns the VM with its volumes marked as waiting for their data. Volumes that the backup excludes are marked to
+ * start empty.
+ */
+function withPendingVolumes(vm: Vm, { labels, dataMib, excluded }: BackupCommand<'backupRestore'>): Vm {
   const volumes = vmVolumes(vm).map((volume, position): VmVolume => {
     const madeAs = labels[position] ?? volume.name;
     return {
@@ -63,7 +72,7 @@ export function applyBackupRestore(
     );
     const vm = state.vm(name);
     if (!created.ok || vm === undefined) return created;
-    // Volumes that are in place need no room in the assignment.
+    // Volumes that are already placed on the host do not count against its free space when the VM is assigned.
     const withData = (command.dataOnly ?? command.dataMib) ? placeVolumes(tx, vm, host, command.dataMib) : done();
     const assigned =
       command.dataOnly || !withData.ok
@@ -71,7 +80,7 @@ export function applyBackupRestore(
         : assign(tx, state.cluster ?? entry.cluster, state.vm(name) ?? vm, host, ' for its restore', { maker: 'user' });
     const placed = state.vm(name);
     if (!assigned.ok || placed === undefined) return assigned.ok ? unknownVm(name) : assigned;
-    const restored = waiting(after === 'stay' ? placed : keepingRoom(state, placed), command);
+    const restored = withPendingVolumes(after === 'stay' ? placed : keepingRoom(state, placed), command);
     putRestored(tx, restored, command);
     const annotated = annotations && applyAnnotate(tx, { type: 'annotate', kind: 'vm', name, set: annotations });
     if (annotated?.ok === false) return annotated;

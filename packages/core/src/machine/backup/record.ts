@@ -17,33 +17,36 @@ export function goodIn(vm: Vm, target: string | undefined): VmBackups['good'][nu
   return backupsOf(vm).good.find((one) => one.target === target);
 }
 
-/** Stores a VM with these facts. */
+/** Stores a VM with this record of its backups. An empty record is omitted. */
 export function putBackups(tx: Transaction, vm: Vm, backups: VmBackups): Vm {
   const { backups: _, ...bare } = vm;
   const isEmpty = backups.good.length + backups.schedules.length === 0 && backups.failure === undefined;
   return tx.put(isEmpty ? bare : { ...bare, backups });
 }
 
-/** How far a schedule has come with a VM. */
+/** Returns a schedule's progress for a VM: its last scheduled time, its attempts and their results. */
 export function scheduledOf(vm: Vm, schedule: string): Scheduled {
   const found = backupsOf(vm).schedules.find((one) => one.schedule === schedule);
   return found ?? { schedule, slotMs: 0, tries: 0, triedAtMs: 0 };
 }
 
-/** Stores how far a schedule has come with a VM. */
+/** Stores a schedule's progress for a VM. */
 export function putScheduled(tx: Transaction, vm: Vm, scheduled: Scheduled): Vm {
   const backups = backupsOf(vm);
   const others = backups.schedules.filter(({ schedule }) => schedule !== scheduled.schedule);
   return putBackups(tx, vm, { ...backups, schedules: [...others, scheduled] });
 }
 
-/** For each target whose last backup of a VM has failed, that failure. The newest first. */
+/** Returns the failure of each target whose last backup of the VM failed, newest first. */
 export function failuresOf(vm: Vm): BackupFailure[] {
   const { failure, otherFailures = [] } = backupsOf(vm);
   return failure === undefined ? [] : [failure, ...otherFailures];
 }
 
-/** The backups of a VM with a new failure of one target, or with none. Before format 6, only the newest failure stays. */
+/**
+ * Returns the VM's backup record with the failure of `target` set to `message`, or cleared if there is no message.
+ * Before command format 6, only the newest failure is kept.
+ */
 export function withFailure(tx: Transaction, vm: Vm, target: string, message?: string): VmBackups {
   const { good, schedules } = backupsOf(vm);
   const added = message === undefined ? [] : [{ target, atMs: tx.atMs, message }];
@@ -58,7 +61,9 @@ export function noteFailure(tx: Transaction, vm: Vm, target: string, why: string
   tx.event({ kind: 'vm', name: vm.name }, 'BackupFailed', `the backup to ${target} failed: ${why}`, 'error');
 }
 
-/** For a VM whose data is gone: a sentence with the way to its backup. Empty if the cluster knows none. */
+/**
+ * Returns a sentence that tells the user how to restore a VM whose data is gone. Empty if the cluster knows no backup.
+ */
 export function restoreAdvice(vm: Vm): string {
   const hasBackup = backupsOf(vm).good.length > 0 || vm.restoredFrom !== undefined;
   return hasBackup ? `. To get its data from a backup: n3xctl backup restore ${vm.name} --in-place` : '';

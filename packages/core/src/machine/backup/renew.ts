@@ -1,4 +1,7 @@
-/** Gives a backup a new snapshot, on the host that now has its VM's data. What it has uploaded stays useful. */
+/**
+ * Gives a backup job that has lost its snapshot a new one, on the host that now has the VM's data. Data that the job
+ * has already uploaded is reused.
+ */
 import { isActive } from '../../model/backup/backup-job.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, unchanged, type Verdict } from '../verdict.ts';
@@ -8,7 +11,10 @@ import { dropSnapshots, giveUp } from './progress.ts';
 import { pause, retriesOf } from './retries.ts';
 import { capture } from './save.ts';
 
-/** A job fails when it has got no new snapshot by this many failures in a row. A pool may need a moment after a boot. */
+/**
+ * A job fails if its new snapshot is refused and it has then failed this many times in a row. A pool may need a moment
+ * after a boot.
+ */
 const REFUSALS_MAX = 5;
 
 /** `backupRenew`. */

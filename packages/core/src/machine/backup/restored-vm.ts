@@ -1,4 +1,7 @@
-/** How a restored VM differs from a new one: it may have its data on a host that cannot run it, and grown volumes. */
+/**
+ * Handles what sets a restored VM apart from a new VM: its data may be on a host that cannot run it, and its volumes
+ * may be larger than its spec says.
+ */
 
 import type { SavedVm } from '../../model/backup/backup-job.ts';
 import type { Host } from '../../model/host/host.ts';
@@ -19,7 +22,7 @@ import { withVolumes } from '../volume/volumes.ts';
 import type { BackupCommand } from './commands.ts';
 import { putBackups, scheduledOf } from './record.ts';
 
-const ABOUT_DATA: ReadonlySet<Misfit['rule']> = new Set<Misfit['rule']>([
+const DATA_RULES: ReadonlySet<Misfit['rule']> = new Set<Misfit['rule']>([
   'pinned',
   'joining',
   'leaving',
@@ -33,10 +36,13 @@ const ABOUT_DATA: ReadonlySet<Misfit['rule']> = new Set<Misfit['rule']>([
 
 /** Whether a rule keeps even the volumes of a VM off a host. */
 export function barsData({ rule }: Misfit): boolean {
-  return ABOUT_DATA.has(rule);
+  return DATA_RULES.has(rule);
 }
 
-/** Like `misfits`, for a restored VM. With `dataMib`, a pool needs room only for the data of its volumes. */
+/**
+ * Like `misfits`, for a restored VM. With `dataMib`, a pool needs space only for the data in the volumes, not for their
+ * full sizes.
+ */
 export function restoreMisfits(state: ClusterState, vm: Vm, host: Host, dataMib?: readonly number[]): Misfit[] {
   const volumes = withData(vmVolumes(vm), dataMib);
   return misfits(vm, host, state.indexes).filter(
@@ -44,7 +50,10 @@ export function restoreMisfits(state: ClusterState, vm: Vm, host: Host, dataMib?
   );
 }
 
-/** Places the volumes of a new VM on a host, and leaves the VM without one. Like a preempted VM, it can only start there. */
+/**
+ * Places the volumes of a new VM on a host without assigning the VM to it. Like a preempted VM, it can then start only
+ * there.
+ */
 export function placeVolumes(tx: Transaction, vm: Vm, host: Host, dataMib?: readonly number[]): Verdict {
   const refusal = unfit(vm, host, restoreMisfits(tx.state, vm, host, dataMib).filter(barsData), 'Try again');
   if (refusal !== undefined) return refusal;
@@ -54,7 +63,10 @@ export function placeVolumes(tx: Transaction, vm: Vm, host: Host, dataMib?: read
   return done();
 }
 
-/** The identity for an image-based VM. It gives up a machine type that its host lacks. */
+/**
+ * Returns the boot identity of a restored image-based VM, with notes for the user. A machine type that the host lacks
+ * is dropped. Undefined for other VMs.
+ */
 export function restoredMachine(
   { spec, uid, identity }: Pick<SavedVm, 'spec' | 'uid' | 'identity'>,
   { name, facts }: Host,
@@ -69,12 +81,14 @@ export function restoredMachine(
   };
 }
 
-/** Stores a new VM with what its backup says about it, and reports what it has lost. */
+/**
+ * Stores a restored VM with the details from its backup, and emits a warning event for the settings that were left out.
+ */
 export function putRestored(tx: Transaction, vm: Vm, command: BackupCommand<'backupRestore'>): void {
   const { stateVersion, identity, specSizes, of, leftOut = [] } = command;
   let { source } = vm.spec;
   if (specSizes !== undefined && source.kind === 'inline') {
-    // The quota and the room were checked with the real sizes, so the spec may only say less.
+    // The quota and the free space were checked with the real sizes, so the spec may only get smaller sizes.
     const volumes = source.volumes.map((one, at) => ({
       ...one,
       sizeMib: Math.min(one.sizeMib, specSizes[at] ?? one.sizeMib),

@@ -1,4 +1,7 @@
-/** When a job goes on after a failure or a restart of n3xd. Every limit counts only the attempts that got no further. */
+/**
+ * Decides whether and when a backup job is retried after a failure or a restart of n3xd. Every limit counts only the
+ * attempts that made no new progress.
+ */
 import { type BackoffLimits, backoffDelay } from '../../base/backoff.ts';
 import type { BackupJob, Retries } from '../../model/backup/backup-job.ts';
 import { inForce } from '../in-force.ts';
@@ -9,19 +12,28 @@ import { clip, type Transaction } from '../state/transaction.ts';
 export const RETRY_BACKOFF: BackoffLimits = [5_000, 15 * 60_000];
 /** A job ends with this many failures in a row, after about six hours. */
 const FAILURES_MAX = 30;
-/** The same for a job that has never moved any data. Its cause is likely to stay, and its user may be waiting. */
+/**
+ * The limit of failures in a row for a job that has never moved any data. The cause is likely to persist, and a user
+ * may be waiting.
+ */
 const EARLY_FAILURES_MAX = 3;
-/** A job fails when n3xd has ended this often during it. The job may be what ends n3xd. */
+/** A job fails when n3xd has stopped this many times during it, because the job may be what crashes n3xd. */
 export const RESTARTS_MAX = 3;
 
 const NONE: Retries = { failures: 0, restarts: 0, snapshots: 0, bytes: 0, percent: 0 };
 
-/** Whether a job is tried again. Copies and prunes come back as new jobs, and a file's client does not come back. */
+/**
+ * Whether jobs of this type are retried. Copies and prunes are queued again as new jobs instead. The client of an
+ * export or import does not reconnect.
+ */
 export function isRetried(state: ClusterState, { type }: BackupJob): boolean {
   return inForce(state, 8) && (type === 'backup' || type === 'restore' || type === 'test' || type === 'verify');
 }
 
-/** The counts of a job whose attempt is over. They begin anew if it got further than all earlier ones. */
+/**
+ * Returns the retry counters of a job whose attempt is over. Failures and restarts are reset if the attempt got further
+ * than all earlier attempts.
+ */
 export function retriesOf({ retries = NONE, bytes, progress }: BackupJob): Retries {
   // An attempt that builds on an earlier one may count fewer bytes.
   const furthest = {
@@ -40,7 +52,7 @@ export function hasRetryLeft(job: BackupJob, hasAnswered = false): boolean {
   return failures + 1 < (hasMoved || hasAnswered ? FAILURES_MAX : EARLY_FAILURES_MAX);
 }
 
-/** Lets a job wait for its next attempt. Only the first failure in a row is an event. */
+/** Puts a job back to waiting for its next attempt. Only the first of several failures in a row emits an event. */
 export function pause(tx: Transaction, job: BackupJob, why: string, isUnreadable?: true): void {
   const { isUnreadable: _, ...before } = retriesOf(job);
   const retries = { ...before, failures: before.failures + 1, ...(isUnreadable && { isUnreadable }) };
@@ -61,6 +73,6 @@ export function pause(tx: Transaction, job: BackupJob, why: string, isUnreadable
 }
 
 /** Whether the delay after a job's failure is over at the wall-clock time `nowMs`. A clock that jumps ends it. */
-export function hasRested({ paused, retries = NONE }: BackupJob, nowMs: number): boolean {
+export function isBackoffOver({ paused, retries = NONE }: BackupJob, nowMs: number): boolean {
   return paused === undefined || Math.abs(nowMs - paused.atMs) >= backoffDelay(retries.failures, RETRY_BACKOFF);
 }

@@ -1,4 +1,4 @@
-/** Requests that read a VM: backups and exports. */
+/** Applies the commands that save a VM: backups and exports. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { BackupJob, SavedVm } from '../../model/backup/backup-job.ts';
@@ -23,8 +23,8 @@ import { activeJobs, addJob, queueRefusal } from './queue.ts';
 import { noteFailure, putScheduled, scheduledOf } from './record.ts';
 import { unknownTarget } from './unknown.ts';
 
-/** Why there is nothing to save of a VM. */
-function emptyReason(vm: Vm): string | undefined {
+/** Why a VM cannot be saved now, or undefined if it can. */
+function unsavableReason(vm: Vm): string | undefined {
   if (vm.deleting) return 'is being deleted';
   if (vm.foundVolumes !== undefined) return `cannot be saved, because ${volumesDifferProblem(vm)}`;
   if (hasOnlyUnsavedData(vm)) return unsavedText(vm);
@@ -35,7 +35,7 @@ function emptyReason(vm: Vm): string | undefined {
   return vmVolumes(vm).some(({ origin }) => origin !== undefined) ? 'is being restored: wait for that' : undefined;
 }
 
-/** The volumes of a VM that a backup has, and what it records of the others. */
+/** Splits a VM's volumes into those that a backup contains, and descriptions of those that it excludes. */
 export function splitVolumes(
   vm: Vm,
   isLeftOut: (volume: VmVolume) => boolean,
@@ -52,7 +52,10 @@ interface Captured extends Pick<BackupJob, 'saved' | 'snapshot'> {
   readonly host: Host;
 }
 
-/** Notes a VM as it is now, and requests its snapshot, or refuses. `asked` is a job, or will be one with this entry. */
+/**
+ * Records the VM's current spec and settings for a job, and requests a snapshot of its volumes. Returns a verdict
+ * instead if that is refused. `asked` is an existing job, or the job that this log entry will create.
+ */
 export function capture(
   tx: Transaction,
   vm: Vm,
@@ -61,7 +64,7 @@ export function capture(
 ): Captured | Verdict {
   const { name, uid, stateVersion, identity } = vm;
   const spec = inForce(tx.state, 8) ? withPresentPools(vm) : vm.spec;
-  const reason = emptyReason(vm);
+  const reason = unsavableReason(vm);
   if (reason !== undefined) return no(ERROR_CODES.refused, `VM ${name} ${reason}`, { name });
   const twin = activeJobs(tx.state).find((job) => job.saved?.uid === uid && job.target === asked.target);
   if (twin !== undefined && twin.index !== asked.index) {

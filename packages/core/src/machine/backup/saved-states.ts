@@ -1,4 +1,7 @@
-/** The copies of the cluster's state in a target: when a backup makes one, how long it stays, and which one a restore takes. */
+/**
+ * Manages the copies of the cluster's state in a backup target: when a backup job stores a copy, how long it is kept,
+ * and which copy a restore uses.
+ */
 import { ERROR_CODES, N3xError } from '../../base/errors.ts';
 import { firstFew } from '../../base/first-few.ts';
 import type { BackupJob } from '../../model/backup/backup-job.ts';
@@ -25,7 +28,10 @@ export function savesState(state: ClusterState, { target = '', schedule, vm = ''
   return !isKnown || Math.abs(createdAtMs - last.atMs) > SHARED_MS;
 }
 
-/** Records how a job has stored the state. Several hosts do that at a time, so the newest state counts. */
+/**
+ * Records on the target whether a job has stored the cluster's state. Several hosts do that concurrently, so the state
+ * with the highest index wins.
+ */
 export function noteSavedState(tx: Transaction, job: BackupJob, { state }: BackupCommand<'backupEnd'>): void {
   const target = tx.state.table('backuptarget').get(job.target);
   if (target === undefined || state === undefined || state.index > tx.index) return;
@@ -36,7 +42,10 @@ function newestFirst(states: readonly SavedState[]): SavedState[] {
   return states.toSorted((a, b) => b.index - a.index);
 }
 
-/** The ids of the states that a prune deletes. The states from before a recovery stay, as its way back. */
+/**
+ * Returns the ids of the saved states that a prune deletes. States from before a recovery are kept, so that the
+ * recovery can be undone.
+ */
 export function expiredStates(state: ClusterState, target: string, { states = [] }: Listing): string[] {
   if (state.table('backuptarget').get(target)?.unreadable !== undefined) return [];
   const ofCluster = newestFirst(states).filter(({ clusterId }) => clusterId === state.cluster?.id);
@@ -66,8 +75,9 @@ export interface StateChoice {
 }
 
 /**
- * The newest state of the named cluster, or of the only one. A cluster that went on under a new id counts once, unless it
- * has also stored a state since, as after a drill. Throws `N3X_NOT_FOUND` or `N3X_INVALID`.
+ * Returns the saved state with the given id, or else the newest state of the named cluster, or of the only cluster. A
+ * cluster that got a new id in a recovery counts once, unless it has also stored a state under its old id since then,
+ * as after a recovery drill. Throws `N3X_NOT_FOUND` or `N3X_INVALID`.
  */
 export function chooseState(states: readonly SavedState[], { cluster, state }: StateChoice): SavedState {
   if (state !== undefined) {

@@ -24,8 +24,11 @@ import { backupsOf, failuresOf, putBackups, putScheduled, scheduledOf, withFailu
 import { forgetTemplates } from './templates.ts';
 import { unknown, unknownTarget } from './unknown.ts';
 
-/** The answer when a target or schedule of this name exists. */
-function again(
+/**
+ * Answers a request to add a target or schedule that already exists: no change if the settings are equal, and otherwise
+ * a conflict.
+ */
+function alreadyExists(
   state: ClusterState,
   what: 'target' | 'schedule',
   name: string,
@@ -48,7 +51,7 @@ function again(
 export function applyTargetAdd(tx: Transaction, { name, settings, draft }: BackupCommand<'backupTargetAdd'>): Verdict {
   const targets = tx.state.table('backuptarget');
   const known = targets.get(name);
-  if (known !== undefined) return again(tx.state, 'target', name, known.settings, settings);
+  if (known !== undefined) return alreadyExists(tx.state, 'target', name, known.settings, settings);
   if (targets.size >= TARGETS_MAX) {
     return no(ERROR_CODES.refused, `a cluster has at most ${TARGETS_MAX} backup targets: remove one first`);
   }
@@ -86,7 +89,7 @@ export function applyTargetRemove(tx: Transaction, { name }: BackupCommand<'back
     return no(ERROR_CODES.refused, message, { name });
   }
   const jobs = activeJobs(tx.state).filter((one) => one.target === name);
-  // Prunes return by themselves, so they must not keep a dead target.
+  // Prunes are queued again automatically, so they must not block the removal of a dead target.
   const job = jobs.find(({ type }) => type !== 'prune' || !inForce(tx.state, 6));
   if (job !== undefined) {
     const message = `job ${job.name} uses backup target ${name}: wait for it, or run \`n3xctl backup cancel ${job.name}\``;
@@ -120,7 +123,10 @@ function copyRefusal({ state }: Transaction, { target, copyTo }: ScheduleSetting
   return no(ERROR_CODES.refused, message);
 }
 
-/** Ends the copies and checks that a schedule no longer asks for. A test goes on, and deletes its VM at its end. */
+/**
+ * Cancels the schedule's copy and check jobs that match no task in `asked`. A test continues, and deletes its VM when
+ * it ends.
+ */
 function endMaintenance(tx: Transaction, schedule: string, asked: readonly MaintenanceTask[] = []): void {
   for (const job of activeJobs(tx.state)) {
     if (job.schedule !== schedule || (job.type !== 'copy' && job.type !== 'verify')) continue;
@@ -143,7 +149,7 @@ export function applyScheduleAdd(tx: Transaction, { name, settings }: BackupComm
   if (tx.state.table('backuptarget').get(settings.target) === undefined) return unknownTarget(settings.target);
   const schedules = tx.state.table('backupschedule');
   const known = schedules.get(name);
-  if (known !== undefined) return again(tx.state, 'schedule', name, known.settings, settings);
+  if (known !== undefined) return alreadyExists(tx.state, 'schedule', name, known.settings, settings);
   if ([...schedules.all()].filter((one) => projectOf(one.name) === project).length >= SCHEDULES_MAX) {
     return no(ERROR_CODES.refused, `a project has at most ${SCHEDULES_MAX} backup schedules: remove one first`);
   }

@@ -1,15 +1,18 @@
-/** The check of a whole target goes in slices. After a failure, the target remembers them for the next check. */
+/**
+ * Lets the check of a whole target resume after a failure. Such a check reads the repository in parts, called slices.
+ * After a failure, the target remembers how many were done.
+ */
 import type { BackupJob } from '../../model/backup/backup-job.ts';
 import type { Transaction } from '../state/transaction.ts';
 
-/** Slices that were read more ms ago than this are read again. */
-const COUNTS_MS = 7 * 86_400_000;
+/** Maximum age in ms of remembered slices. Older slices are read again. */
+const SLICES_VALID_MS = 7 * 86_400_000;
 
-function readsAll({ type, backup }: BackupJob): boolean {
+function checksWholeTarget({ type, backup }: BackupJob): boolean {
   return type === 'verify' && backup === undefined;
 }
 
-/** Ends what a target remembers of a check. Returns that. */
+/** Removes the progress of an unfinished check from a target, and returns it. */
 export function forgetSlices(tx: Transaction, name: string | undefined) {
   const found = tx.state.table('backuptarget').get(name);
   if (found?.checked === undefined) return undefined;
@@ -18,16 +21,19 @@ export function forgetSlices(tx: Transaction, name: string | undefined) {
   return checked;
 }
 
-/** A job that starts. A new check takes over the slices of an unfinished one. */
+/** Returns a starting job. A new check of a whole target takes over the progress of a recent, unfinished check. */
 export function takeSlices(tx: Transaction, job: BackupJob): BackupJob {
-  const checked = readsAll(job) && job.slices === undefined ? forgetSlices(tx, job.target) : undefined;
-  if (checked === undefined || Math.abs(tx.atMs - checked.atMs) > COUNTS_MS) return job;
+  const checked = checksWholeTarget(job) && job.slices === undefined ? forgetSlices(tx, job.target) : undefined;
+  if (checked === undefined || Math.abs(tx.atMs - checked.atMs) > SLICES_VALID_MS) return job;
   return { ...job, slices: { done: checked.done, total: checked.total } };
 }
 
-/** A job has failed, or was cancelled. The age of its slices counts from its request. */
+/**
+ * Saves the progress of a failed or cancelled check on its target. The age of the slices counts from the creation of
+ * the job.
+ */
 export function leaveSlices(tx: Transaction, job: BackupJob): void {
   const target = tx.state.table('backuptarget').get(job.target);
-  if (target !== undefined && readsAll(job) && job.slices !== undefined)
+  if (target !== undefined && checksWholeTarget(job) && job.slices !== undefined)
     tx.put({ ...target, checked: { ...job.slices, atMs: job.createdAtMs } });
 }

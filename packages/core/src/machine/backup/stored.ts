@@ -1,4 +1,7 @@
-/** Judges the content of a repository: whose a backup is, which one is the newest, and what a prune deletes. */
+/**
+ * Evaluates the listing of a backup repository: which cluster made a backup, which backup is the newest, and what a
+ * prune deletes. A step is a partial upload of an unfinished backup. A backup's `order` is the log index of its job.
+ */
 import { type BackupSchedule, targetsOf } from '../../model/backup/backup-schedule.ts';
 import { idsOf, type Stored } from '../../model/backup/stored-backup.ts';
 import { isLostIndex } from '../../model/cluster/cluster.ts';
@@ -26,14 +29,16 @@ export function isOfLivingProject(state: ClusterState, { vm, atMs, order }: Stor
   return atMs + SECOND_MS > project.createdAtMs;
 }
 
+/** Whether no job has found damaged data in the target. */
 function isSound(state: ClusterState, target: string): boolean {
   return state.table('backuptarget').get(target)?.unreadable === undefined;
 }
 
 /**
- * The newest first. The log orders the backups of one cluster, because a clock may have jumped. Clocks only decide how
- * different clusters interleave, and order the backups from before command format 6. A backup comes before its copy,
- * unless its target is damaged. Two snapshots from a repeated job have the same order in every target.
+ * Sorts backups, newest first. The backups of one cluster are ordered by log index, because a clock may have jumped.
+ * Timestamps only decide how different clusters interleave, and order the backups from before command format 6. A
+ * backup comes before its copy, unless its target is damaged. Two snapshots from a repeated job are sorted alike in
+ * every target.
  */
 export function newestFirst(state: ClusterState, stored: readonly Stored[]): Stored[] {
   const rank = ({ target, original }: Stored): number => (isSound(state, target) ? 0 : 2) + (original ? 1 : 0);
@@ -50,8 +55,8 @@ export function newestFirst(state: ClusterState, stored: readonly Stored[]): Sto
 }
 
 /**
- * Each backup under the last known name of its VM: the present one, or else that in the VM's newest backup. `stored` has
- * the newest first.
+ * Returns the backups with `vm` set to the last known name of their VM: its current name, or else the name in its
+ * newest backup. `stored` must be sorted newest first.
  */
 export function underLastNames(state: ClusterState, stored: readonly Stored[]): Stored[] {
   const names = new Map([...state.vms()].map(({ uid, name }) => [`/${projectOf(name)}/${uid}`, name]));
@@ -64,16 +69,17 @@ export function underLastNames(state: ClusterState, stored: readonly Stored[]): 
 }
 
 /**
- * The backup that a name means, among those with that name, the newest first. The VM that has the name now comes first:
- * a deleted VM that had it before a rename may have a newer backup.
+ * Picks the backup that a VM name refers to. `named` holds the backups with that name, newest first. The VM that has
+ * the name now is preferred, because a deleted VM that had the name before a rename may have a newer backup.
  */
 export function meantByName(state: ClusterState, named: readonly Stored[]): Stored | undefined {
   return named.find(({ vm, vmUid }) => state.vm(vm)?.uid === vmUid) ?? named[0];
 }
 
 /**
- * Whether the log knows a backup or its original as the newest one of its VM, whatever the targets `unread` have. After
- * a deletion, it knows nothing of that target. A recovery may have lost a later backup.
+ * Whether the cluster's state proves that a backup (or its original) is the newest of its VM, whatever the unlisted
+ * targets `unread` contain. Once a target's last good backup is deleted, the state knows nothing about that target. A
+ * recovery may have lost the record of a later backup.
  */
 export function isLastGood(state: ClusterState, backup: Stored, unread: readonly string[]): boolean {
   const { vm, order = 0 } = backup;
@@ -96,15 +102,17 @@ function isMadeBy({ name, createdIndex, createdAtMs, settings }: BackupSchedule,
   return createdIndex !== undefined || backup.atMs + SECOND_MS > createdAtMs;
 }
 
-/** The whole backups of a schedule and their copies, among the backups of this cluster. */
+/** Returns the complete backups that a schedule has made, and their copies. `own` holds the backups of this cluster. */
 export function madeBy(schedule: BackupSchedule, own: readonly Stored[]): Stored[] {
   return own.filter((backup) => backup.isWhole && isMadeBy(schedule, backup));
 }
 
 /**
- * The backups that a schedule keeps. `made` and the result have the newest first. Each VM counts separately, and keeps
- * its last backup. The others of a deleted VM expire as if its backups had gone on. The later backups of another VM
- * stand in for those, so neither a clock nor an outage deletes any.
+ * Returns the backups that a schedule's retention keeps. `made` and the result are sorted newest first. Retention
+ * applies to each VM separately, and always keeps its last backup.
+ *
+ * The other backups of a deleted VM expire as if it were still being backed up. The later backups of another VM stand
+ * in for the missing ones, so that neither a wrong clock nor an outage deletes anything.
  */
 export function keptBy(
   state: ClusterState,
@@ -132,8 +140,9 @@ function inUse(state: ClusterState): Set<string> {
 }
 
 /**
- * The steps on which the next backup of their VM builds: those of its latest snapshot, unless a good backup is as new.
- * They have one time, and each has the data of those before it. `own` has the newest first.
+ * Returns the steps that the next backup of their VM can reuse: those of the VM's latest snapshot, unless a good backup
+ * is at least as new. These steps share one timestamp, and each contains the data of the steps before it. `own` is
+ * sorted newest first.
  */
 function neededSteps(state: ClusterState, own: readonly Stored[], good: ReadonlySet<string>): Set<Stored> {
   const unfinished = unfinishedIn(state, own[0]?.target ?? '');
@@ -146,8 +155,9 @@ function neededSteps(state: ClusterState, own: readonly Stored[], good: Readonly
 }
 
 /**
- * The leftover steps of this cluster, and the backups that its schedules no longer keep. `stored` is the whole list
- * of one target. In a target with damage, an old backup may be the only sound one, so none expires.
+ * Returns what a prune deletes: this cluster's leftover steps, and the backups that its schedules no longer keep.
+ * `stored` is the complete listing of one target. No backup expires in a damaged target, because an old backup may be
+ * the only intact one.
  */
 export function expired(state: ClusterState, stored: readonly Stored[]): Stored[] {
   const own = newestFirst(state, stored).filter((backup) => isOwn(state, backup));
@@ -166,7 +176,10 @@ export function expired(state: ClusterState, stored: readonly Stored[]): Stored[
   return old;
 }
 
-/** The last good backups in a target that its whole list lacks, because something else than n3x has deleted them. */
+/**
+ * Returns the last good backups that are missing from `stored`, the complete listing of a target. Something other than
+ * n3x has deleted them.
+ */
 export function vanished(
   state: ClusterState,
   target: string,

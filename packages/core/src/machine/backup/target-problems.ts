@@ -1,4 +1,7 @@
-/** What jobs find out about their target. It stays with the target until a later job shows that it is over. */
+/**
+ * Records the problems that jobs find in a backup target: unreadable data and failed prunes. A problem stays on the
+ * target until a later job shows that it is over.
+ */
 import type { BackupJob } from '../../model/backup/backup-job.ts';
 import type { BackupTarget } from '../../model/backup/backup-target.ts';
 import { inForce } from '../in-force.ts';
@@ -8,7 +11,10 @@ import type { BackupCommand } from './commands.ts';
 type End = Pick<BackupCommand<'backupEnd'>, 'ok' | 'message' | 'isUnreadable'>;
 type Unreadable = BackupTarget['unreadable'];
 
-/** Later backups share the data of a damaged one. So neither a new backup nor a deletion ends the problem. */
+/**
+ * Returns the target's `unreadable` record after a job. Only a successful check clears it. A new backup or a deletion
+ * does not, because later backups share the data of a damaged backup.
+ */
 function unreadableAfter(before: Unreadable, { type, backup }: BackupJob, end: End, isChecked: boolean): Unreadable {
   if (!['verify', 'restore', 'test'].includes(type) && !isChecked) return before;
   const isOnlyOne = backup !== undefined && (before === undefined || before.backup === backup);
@@ -16,7 +22,7 @@ function unreadableAfter(before: Unreadable, { type, backup }: BackupJob, end: E
   return end.ok && type === 'verify' && (isOnlyOne || backup === undefined) ? undefined : before;
 }
 
-/** Records the end that a host reports for a job. */
+/** Updates the problems of a job's target from the outcome that the host reports. */
 export function noteTargetProblems(tx: Transaction, job: BackupJob, end: End): void {
   const found = tx.state.table('backuptarget').get(job.target);
   if (found === undefined || !inForce(tx.state, 6)) return;

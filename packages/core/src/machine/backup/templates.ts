@@ -1,6 +1,6 @@
 /**
- * The backups of templates. An image from a VM has no source from which it could come again, so each backup also stores
- * the templates of its host that the target lacks. Since command format 8.
+ * Tracks the backups of templates, which are images made from a VM. Such an image cannot be fetched again from a
+ * source, so each backup job also stores the templates on its host that the target lacks. Needs command format 8.
  */
 import type { BackupJob } from '../../model/backup/backup-job.ts';
 import type { Listing, Stored } from '../../model/backup/stored-backup.ts';
@@ -20,14 +20,17 @@ function backupIn({ backups }: Image, target: string | undefined): string | unde
   return backups?.find((one) => one.target === target)?.id;
 }
 
-/** The templates that a job must store unless its target has them. With `checks`, also those that the log knows there. */
+/**
+ * Returns the templates that a job must store unless its target has them. With `checks`, also returns those that the
+ * cluster's state already records in that target.
+ */
 export function templatesFor(state: ClusterState, job: BackupJob, checks: boolean): Image[] {
   const { hostId, target, index } = job;
   const held = [...state.table('image').all()].filter(
     (one) => one.source.type === 'vm' && copyOn(one, hostId)?.isWhole,
   );
   if (held.length === 0 || !inForce(state, 8)) return [];
-  // The holders begin their nightly backups at the same time, and one upload is enough.
+  // The hosts that hold a template begin their nightly backups at the same time, and one upload is enough.
   const earlier = activeJobs(state).filter(
     (one) => one.type === job.type && one.target === target && one.state === 'running' && one.index < index,
   );
@@ -38,7 +41,10 @@ export function templatesFor(state: ClusterState, job: BackupJob, checks: boolea
   return [...lacking, ...known].slice(0, TEMPLATES_MAX);
 }
 
-/** The backups that this cluster has made of its images. Of several, all hosts choose the same one. */
+/**
+ * Returns one backup for each image that this cluster has backed up. If there are several, every host chooses the same
+ * backup.
+ */
 export function savedTemplates(state: ClusterState, templates: readonly Stored[]): SavedTemplate[] {
   const own = templates.filter((one) => isOwn(state, one)).sort((a, b) => (a.id < b.id ? 1 : -1));
   return [...new Map(own.map(({ vmUid, id }) => [vmUid, { image: vmUid, backup: id }])).values()];
@@ -59,7 +65,7 @@ export function noteTemplates(tx: Transaction, target: string, saved: readonly S
   }
 }
 
-/** For a target that is removed. */
+/** Forgets all backups of templates in a target that is being removed. */
 export function forgetTemplates(tx: Transaction, target: string): void {
   for (const image of [...tx.state.table('image').all()]) putBackup(tx, image, target, undefined);
 }

@@ -1,4 +1,4 @@
-/** Decides which jobs may run together, and which job another one waits for. */
+/** Decides which backup jobs may run at the same time, and which job a blocked job waits for. */
 import type { BackupJob } from '../../model/backup/backup-job.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { isExcluded } from '../../model/volume/protection.ts';
@@ -6,14 +6,16 @@ import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { goodIn } from './record.ts';
 
-/** Maximum number of backups that a host runs for one target. The last place is never given to a large one. */
+/**
+ * Maximum number of backups that a host runs at once for one target. The last slot is never given to a large backup.
+ */
 export const BACKUPS_MAX = 3;
 /** Maximum number of restores that a host runs. */
 export const RESTORES_MAX = 4;
 /** A backup that must store more bytes than this is large. */
 const LARGE_BYTES = 4 * 1024 ** 3;
 
-/** Jobs that need a repository for themselves, because restic locks it for them. */
+/** The job types for which restic locks the repository exclusively. */
 const EXCLUSIVE: ReadonlySet<BackupJob['type']> = new Set(['verify', 'delete', 'prune']);
 
 /** Whether a job only reads one backup, which needs no lock. The check of a backup does that after its first slice. */
@@ -45,32 +47,37 @@ function locksSourceOf(job: BackupJob, copy: BackupJob): boolean {
   return EXCLUSIVE.has(job.type) && job.target === copy.source;
 }
 
+/** Whether two jobs cannot run together, because one locks a repository that the other uses. */
 function locksOut(job: BackupJob, other: BackupJob): boolean {
   if (locksSourceOf(job, other) || locksSourceOf(other, job)) return true;
   return other.target === job.target && (EXCLUSIVE.has(job.type) || EXCLUSIVE.has(other.type));
 }
 
-/** Before format 8, a host runs one job per target. Before format 6, it runs one for all targets. */
-function heldUpFormerly(state: ClusterState, job: BackupJob, other: BackupJob): boolean {
+/**
+ * Whether `other` blocks `job` under the older rules. Before command format 8, a host runs one job per target. Before
+ * format 6, it runs one job in total.
+ */
+function blocksBeforeFormat8(state: ClusterState, job: BackupJob, other: BackupJob): boolean {
   if (other.state !== 'running') return false;
   return locksOut(job, other) || (other.hostId === job.hostId && (other.target === job.target || !inForce(state, 6)));
 }
 
-/** Whether a job that needs a lock lets another go first, although restic would let it run. */
-function givesWay(state: ClusterState, job: BackupJob, other: BackupJob, active: readonly BackupJob[]): boolean {
-  const isThere = [other.target, other.source].includes(job.target) && state.host(other.hostId)?.reachable === true;
+/** Whether a job that needs a lock lets `other` go first, although restic would let it run. */
+function yieldsTo(state: ClusterState, job: BackupJob, other: BackupJob, active: readonly BackupJob[]): boolean {
+  const usesTarget = [other.target, other.source].includes(job.target) && state.host(other.hostId)?.reachable === true;
   if (isBetweenSlices(job)) {
-    if (!isThere || isBetweenSlices(other)) return false;
+    if (!usesTarget || isBetweenSlices(other)) return false;
     // A copy may wait for days in its other target.
     return isReader(other) ? other.type === 'restore' : jobInTheWay(state, other, active) === undefined;
   }
   if (!removesData(job) || other.target !== job.target) return false;
   if (isReader(other)) return other.state === 'running' || (job.type === 'delete' && other.backup === job.backup);
-  // No snapshot refers yet to what that backup has uploaded since its last step.
-  return job.type === 'prune' && job.full !== true && isThere && other.type === 'backup' && other.starts > 0;
+  // A prune would delete what that backup has uploaded since its last step, because no restic snapshot refers to it
+  // yet.
+  return job.type === 'prune' && job.full !== true && usesTarget && other.type === 'backup' && other.starts > 0;
 }
 
-/** The oldest of the jobs that have taken all places of this job's kind on its host. */
+/** If running jobs fill all the host's slots for this type of job, returns the oldest of them. */
 function takesPlace(state: ClusterState, job: BackupJob, others: readonly BackupJob[]): BackupJob | undefined {
   const alike = others.filter(
     (one) =>
@@ -80,24 +87,25 @@ function takesPlace(state: ClusterState, job: BackupJob, others: readonly Backup
       (job.type === 'restore' || one.target === job.target),
   );
   const backups = BACKUPS_MAX - Number(job.type === 'backup' && isLarge(state.vm(job.vm), job));
-  const places = job.type === 'restore' ? RESTORES_MAX : job.type === 'backup' ? backups : 1;
-  return alike.length >= places ? alike[0] : undefined;
+  const slots = job.type === 'restore' ? RESTORES_MAX : job.type === 'backup' ? backups : 1;
+  return alike.length >= slots ? alike[0] : undefined;
 }
 
 /**
- * The job for which this one must wait; undefined when it may begin. `active` has the oldest first. A restore waits only
- * for other restores of its host. It may begin during a prune, and is repeated if that removes a file under it.
+ * Returns the job that `job` must wait for, or undefined if it may begin. `active` is sorted oldest first. A restore
+ * waits only for other restores on its host. It may begin during a prune, and is retried if the prune removes a file
+ * that it needs.
  */
 export function jobInTheWay(state: ClusterState, job: BackupJob, active: readonly BackupJob[]): BackupJob | undefined {
   if (job.target === undefined) return undefined;
   const others = active.filter(({ name, target }) => name !== job.name && target !== undefined);
-  if (!inForce(state, 8)) return others.find((other) => heldUpFormerly(state, job, other));
+  if (!inForce(state, 8)) return others.find((other) => blocksBeforeFormat8(state, job, other));
   if (job.state === 'running') return undefined;
   if (job.type === 'restore') return takesPlace(state, job, others);
   const running = others.filter((other) => other.state === 'running');
   const holder = isReader(job)
     ? running.find((other) => removesData(other) && other.target === job.target)
     : (running.find((other) => !isReader(other) && locksOut(job, other)) ??
-      others.find((other) => givesWay(state, job, other, active)));
+      others.find((other) => yieldsTo(state, job, other, active)));
   return holder ?? takesPlace(state, job, others);
 }

@@ -1,6 +1,7 @@
 /**
- * What a target keeps of backups that have failed or were cancelled. The next backup of the same VM builds on it. It
- * stays until that has gone well, the VM is deleted, the target is full, or nobody has tried for a week.
+ * Tracks the data that failed or cancelled backups leave in a target, so that the next backup of the same VM can reuse
+ * it. The data is kept until a backup succeeds, the VM is deleted, the target is full, or there has been no attempt for
+ * a week.
  */
 import type { BackupJob } from '../../model/backup/backup-job.ts';
 import { type BackupTarget, UNFINISHED_MAX } from '../../model/backup/backup-target.ts';
@@ -8,12 +9,15 @@ import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { activeJobs } from './queue.ts';
 
-/** In ms, from the end of the last attempt. */
+/** How long an unfinished backup is kept, in ms from the end of the last attempt. */
 const KEPT_MS = 7 * 86_400_000;
 
 type Unfinished = NonNullable<BackupTarget['unfinished']>[number];
 
-/** Stores the list of a target. Whatever leaves that list is for the next prune. */
+/**
+ * Stores a target's list of unfinished backups. If an entry is removed, the target is marked as untidy, so that the
+ * next prune deletes the data.
+ */
 function putUnfinished(
   tx: Transaction,
   { unfinished: before = [], ...target }: BackupTarget,
@@ -41,7 +45,7 @@ export function dropUnfinished(tx: Transaction, name: string | undefined, vmUid?
   return true;
 }
 
-/** The unfinished backups that nothing will build on. `nowMs` is a wall clock. */
+/** Returns the unfinished backups whose VM is gone, or that are too old. `nowMs` is the wall-clock time. */
 export function staleUnfinished(state: ClusterState, nowMs: number): { target: string; uid: string }[] {
   const all = [...state.table('backuptarget').all()].flatMap(({ name, unfinished = [] }) =>
     unfinished.map((one) => ({ ...one, target: name })),
@@ -51,7 +55,7 @@ export function staleUnfinished(state: ClusterState, nowMs: number): { target: s
   return all.filter(({ uid, atMs }) => !living.has(uid) || Math.abs(nowMs - atMs) > KEPT_MS);
 }
 
-/** The uids of the VMs whose newest steps stay in a target. */
+/** Returns the uids of the VMs whose latest partial uploads (steps) a prune of this target must keep. */
 export function unfinishedIn(state: ClusterState, target: string): Set<string> {
   const failed = state.table('backuptarget').get(target)?.unfinished ?? [];
   const begun = activeJobs(state).flatMap((job) => (job.target === target && job.starts > 0 && job.saved) || []);

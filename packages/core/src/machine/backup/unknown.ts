@@ -1,4 +1,4 @@
-/** Refusals for things that do not exist. */
+/** Builds the errors for backup targets, schedules and jobs that do not exist. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { no, type Verdict } from '../verdict.ts';
 

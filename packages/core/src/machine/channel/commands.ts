@@ -15,7 +15,10 @@ export const CHANNEL_COMMANDS = [
   z.strictObject({ type: z.literal('channelDelete'), name }),
   /** Queues a test message. */
   z.strictObject({ type: z.literal('channelTest'), name }),
-  /** The leader says which warnings have begun, and the keys of those that have ended. Repeating it changes nothing. */
+  /**
+   * The leader reports the warnings that have begun, and the keys of those that have ended. Repeating the command
+   * changes nothing.
+   */
   z.strictObject({
     type: z.literal('channelNote'),
     name,

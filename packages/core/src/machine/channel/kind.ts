@@ -1,4 +1,7 @@
-/** Channels for notifications: their queues, and the attempts to send them. */
+/**
+ * Applies the commands about notification channels. Each channel has a queue of notices, and the leader picks a host
+ * for each attempt to send them.
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import {
   CHANNELS_MAX,
@@ -43,7 +46,7 @@ function applyDelete(tx: Transaction, { name }: ChannelCommand<'channelDelete'>)
   return done();
 }
 
-/** A full queue loses its oldest notices. */
+/** Appends notices to a channel's queue. A full queue drops its oldest notices. */
 function enqueue(tx: Transaction, channel: Channel, news: readonly Pick<Notice, 'event' | 'warning'>[]): Verdict {
   const all = [...channel.queue, ...news.map((one) => ({ ...one, index: tx.index, atMs: tx.atMs }))];
   const queue = all.slice(-NOTICES_MAX);
@@ -99,7 +102,7 @@ function applySent(tx: Transaction, { name, hostId, index, failure }: ChannelCom
     if (hasFailed) tx.event({ kind: 'channel', name }, 'Delivered', `${host} has delivered a message again`);
     return done();
   }
-  // The user has got the result of a test, so it is not repeated.
+  // A failed test notice is not retried, because the user has already seen its result.
   const queue = channel.queue.filter((notice) => notice.event !== 'test' || !sent.includes(notice));
   const failures = (channel.last?.failures ?? 0) + Number(!hasTest(sent));
   tx.put({ ...channel, queue, last: { ...attempt, failure, failures } });

@@ -1,4 +1,4 @@
-/** Settings of the whole cluster. */
+/** Applies changes to the settings of the whole cluster. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { ClusterSettings } from '../../model/cluster/cluster.ts';
@@ -25,7 +25,8 @@ export function applyClusterSet(tx: Transaction, command: ClusterCommand<'cluste
   if (problem !== undefined) return no(ERROR_CODES.invalid, problem, {});
   const restartProblem = restartLeaseProblem(after);
   if (restartProblem !== undefined) return no(ERROR_CODES.invalid, restartProblem, {});
-  // A later leader did not grant the leases from before this change, but some may still be held.
+  // Remember the longest lease so far. Leases granted before this change may still be held, and a later leader would
+  // not know their length.
   const longestLeaseMs = Math.max(
     ...[leaderLimitMs(timing), leaderLimitMs(leaseTimingOf(before)), cluster.longestLeaseMs ?? 0],
   );
@@ -59,15 +60,23 @@ export function applyClusterSet(tx: Transaction, command: ClusterCommand<'cluste
   const was = leaseText(leaseTimingOf(before));
   const is = leaseText(timing);
   if (was !== is) tx.event(about, 'LeasesChanged', `leases last ${is} (was ${was})`);
-  const waited = restartLeaseSeconds(before);
-  const waits = restartLeaseSeconds(after);
-  if (waited !== waits) {
-    tx.event(about, 'RestartLeaseChanged', `n3xd may take ${waits} s to restart (was ${waited} s)`);
+  const oldRestartSeconds = restartLeaseSeconds(before);
+  const newRestartSeconds = restartLeaseSeconds(after);
+  if (oldRestartSeconds !== newRestartSeconds) {
+    tx.event(
+      about,
+      'RestartLeaseChanged',
+      `n3xd may take ${newRestartSeconds} s to restart (was ${oldRestartSeconds} s)`,
+    );
   }
-  const kept = outageWaitSeconds(before);
-  const keeps = outageWaitSeconds(after);
-  if (kept !== keeps)
-    tx.event(about, 'OutageWaitChanged', `if most agent hosts are lost, failovers wait ${keeps} s (was ${kept} s)`);
+  const oldOutageSeconds = outageWaitSeconds(before);
+  const newOutageSeconds = outageWaitSeconds(after);
+  if (oldOutageSeconds !== newOutageSeconds)
+    tx.event(
+      about,
+      'OutageWaitChanged',
+      `if most agent hosts are lost, failovers wait ${newOutageSeconds} s (was ${oldOutageSeconds} s)`,
+    );
   const { replicaWaitSeconds: patience = 0 } = after;
   if (patience !== (before.replicaWaitSeconds ?? 0)) {
     const change = `a failover that loses writes waits ${patience} s (was ${before.replicaWaitSeconds ?? 0} s)`;

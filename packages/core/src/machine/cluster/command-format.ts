@@ -8,7 +8,10 @@ import { introducePlaces, PLACES_SINCE } from '../vm/data-places.ts';
 import type { ClusterCommand } from './commands.ts';
 import { hostsWithoutFormat } from './formats.ts';
 
-/** `commandFormatRaise`. Checked again here, because hosts may have joined or changed since it was proposed. */
+/**
+ * Applies `commandFormatRaise`. The hosts' support for the format is checked again here, because hosts may have joined
+ * or changed since the command was proposed.
+ */
 export function applyCommandFormatRaise(
   tx: Transaction,
   { format }: ClusterCommand<'commandFormatRaise'>,

@@ -8,7 +8,10 @@ import { PINS_MAX, pinSchema } from '../../model/vm/built.ts';
 import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { hostId, uid } from '../command-fields.ts';
 
-/** What `eventRecord` may be about, by format. A new kind needs no line here: its rules record its events. */
+/**
+ * The kinds of object that `eventRecord` may name, by the command format that introduced them. A new kind needs no
+ * entry here, because its own rules record its events.
+ */
 const EVENT_KINDS = [
   { format: 1, kinds: ['cluster', 'host', 'vm', 'vmset', 'token', 'lock', 'network', 'project', 'volume'] },
   { format: 3, kinds: ['rollout'] },
@@ -35,7 +38,10 @@ export const CLUSTER_COMMANDS = [
   }),
   /** A confined host asks which sources it must build its VM from. */
   z.strictObject({ type: z.literal('vmSourcesAsk'), hostId, name: vmNameSchema, uid }),
-  /** A host has looked up the sources of a VM that the log has no version of: to build it, or for a confined host. */
+  /**
+   * Reports the versions that a host has looked up for sources of a VM that the log has not pinned yet. The host did
+   * that to build the VM, or on behalf of a confined host.
+   */
   z.strictObject({
     type: z.literal('vmSourcesFound'),
     name: vmNameSchema,

@@ -1,15 +1,15 @@
 /**
- * Which command formats the hosts can read. The format in force only rises, by a separate command, and only to a format
- * that every voter reads. Hosts without a vote count only while they are reachable. So an unreachable one does not hold
- * the others up; if it comes back with an old build, it stops before it reads further.
+ * Decides when the cluster can move to a newer command format. The format in force only rises, by a separate command,
+ * and only to a format that every voter reads. Hosts without a vote count only while they are reachable, so that an
+ * unreachable host does not hold up the others. If it comes back with an old build, it stops before it reads further.
  */
 import type { Host } from '../../model/host/host.ts';
 import { isFinished } from '../../model/rollout/rollout.ts';
-import { reads } from '../format-range.ts';
+import { supportsFormat } from '../format-range.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /** Whether a new format must wait for this host. `leaving` hosts vote until they are out. */
-function counts(host: Host): boolean {
+function isRelevant(host: Host): boolean {
   return host.membership === 'voter' || host.membership === 'leaving' || host.reachable;
 }
 
@@ -18,7 +18,7 @@ function counts(host: Host): boolean {
  */
 export function hostsWithoutFormat(state: ClusterState, format: number): Host[] {
   return [...state.hosts()].filter(
-    (host) => counts(host) && (host.facts === undefined || !reads(host.facts.commandFormats, format)),
+    (host) => isRelevant(host) && (host.facts === undefined || !supportsFormat(host.facts.commandFormats, format)),
   );
 }
 

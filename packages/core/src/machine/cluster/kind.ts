@@ -1,4 +1,6 @@
-/** The cluster, and commands that work on several kinds of objects. */
+/**
+ * Registers the commands about the cluster, and those that work on several kinds of objects, with the state machine.
+ */
 
 import { applyAnnotate } from '../annotate.ts';
 import { kind } from '../kind.ts';

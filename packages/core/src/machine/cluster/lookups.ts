@@ -1,4 +1,7 @@
-/** A confined host asks for the sources of a build, and the leader looks them up. So other hosts can repeat that build. */
+/**
+ * Lets a confined host ask the leader to pin the sources of a build, so that other hosts can repeat that build. A pin
+ * is the exact version of a source, such as nixpkgs or a flake.
+ */
 
 import { clusterPins } from '../../model/cluster/sources.ts';
 import { moveTargetId } from '../../model/move/move.ts';
@@ -14,21 +17,28 @@ import { done, unchanged, type Verdict } from '../verdict.ts';
 import type { ClusterCommand } from './commands.ts';
 import { fixedPins, shareSources } from './sources.ts';
 
-/** Whether a reference means the files of whichever host reads it. */
-function isOfHost(ref: string): boolean {
+/**
+ * Whether a flake reference is a local path, whose content depends on the host that reads it. Paths in the Nix store do
+ * not count.
+ */
+function isHostLocal(ref: string): boolean {
   return isLocalFlake(ref) && !/^(?:path:)?\/nix\/store\/\w(?!.*(?:\.\.|%2e))/i.test(ref);
 }
 
 /** The sources of a VM that are not among `pins`, and that the leader can look up. */
-export function openNeeds(vm: Vm, pins: readonly Pin[]): Need[] {
-  return allNeeds(vm.spec).filter((need) => pinFor(need, pins) === undefined && !isOfHost(need.ref ?? ''));
+export function unpinnedNeeds(vm: Vm, pins: readonly Pin[]): Need[] {
+  return allNeeds(vm.spec).filter((need) => pinFor(need, pins) === undefined && !isHostLocal(need.ref ?? ''));
 }
 
-function answer(tx: Transaction, vm: Vm, found: readonly Pin[]): void {
+/**
+ * Stores the result of a lookup on the VM, and warns if a source is still unpinned. `found` holds the pins that the
+ * leader has looked up.
+ */
+function storeLookup(tx: Transaction, vm: Vm, found: readonly Pin[]): void {
   const all = pinsFor(vm.spec, [...fixedPins(tx.state, vm), ...found, ...clusterPins(tx.state.cluster?.sources)]);
   const pins = all.filter(({ agentId }) => agentId === undefined);
   tx.put({ ...vm, lookup: { generation: vm.generation, pins } });
-  const [missing] = openNeeds(vm, all);
+  const [missing] = unpinnedNeeds(vm, all);
   if (missing === undefined) return;
   const message = `the leader cannot read ${missing.ref ?? missing.role}, so other hosts can take this VM only while they find the same version there: see nix.lookupFailed in the leader's journal`;
   tx.event(aboutVm(vm.name), 'SourceNotVouched', clip(message, 1024), 'warning');
@@ -44,10 +54,10 @@ export function applyVmSourcesAsk(
   if (vm?.uid !== uid || (vm.assignment?.hostId !== hostId && moveTargetId(vm) !== hostId)) return unchanged();
   const { generation } = vm;
   if (vm.lookup?.generation === generation || wantedBuild(vm) !== undefined) return unchanged();
-  if (openNeeds(vm, fixedPins(tx.state, vm)).length > 0) tx.put({ ...vm, lookup: { generation } });
+  if (unpinnedNeeds(vm, fixedPins(tx.state, vm)).length > 0) tx.put({ ...vm, lookup: { generation } });
   else {
     shareSources(tx, cluster, vm, []);
-    answer(tx, vm, []);
+    storeLookup(tx, vm, []);
   }
   return done();
 }
@@ -62,6 +72,6 @@ export function applyVmSourcesFound(
   if (vm?.uid !== uid || vm.generation !== generation) return unchanged();
   const isShared = shareSources(tx, cluster, vm, pins);
   if (!awaitsLookup(vm)) return isShared ? done() : unchanged();
-  answer(tx, vm, pins);
+  storeLookup(tx, vm, pins);
   return done();
 }

@@ -1,6 +1,7 @@
 /**
- * The sources that guests share. The cluster has one version of nixpkgs and microvm.nix, and each revision of a set has
- * one version of everything that its template needs. The first entry in the log that names a version decides.
+ * Pins the sources that guests share. A pin is the exact version of a source. The cluster pins one version of nixpkgs
+ * and of microvm.nix, and each revision of a set pins everything that its template needs. The first log entry that
+ * names a version decides it.
  */
 
 import type { Cluster } from '../../model/cluster/cluster.ts';
@@ -30,8 +31,9 @@ export function revisionOfMember(state: ClusterState, vm: Vm): { set: VmSet; rev
 }
 
 /**
- * The pins of a set's revision. A set from before format 6 has none on record, so a member's pins count: of this
- * revision, or else of a revision with the same rebuilds. Confined hosts have no say in what other hosts build.
+ * Returns the pins of a set's revision. A set from before command format 6 has none on record, so the pins of a member
+ * are used: preferably a member at this revision, or else one at a revision with the same rebuild count. Members on
+ * confined hosts are ignored, because those hosts must not influence what other hosts build.
  */
 export function revisionPins(state: ClusterState, set: VmSet, revision: TemplateRevision): readonly Pin[] {
   if (revision.pins !== undefined) return revision.pins;
@@ -74,8 +76,8 @@ export function hasOtherSources(state: ClusterState, vm: Vm, { pins, rebuilds = 
   return pins.some((pin) => !same(pinFor(pin, own) ?? pin, pin));
 }
 
-/** Gives the cluster these versions, by their roles. Returns whether any is new. */
-function take(tx: Transaction, cluster: Cluster, pins: readonly Pin[]): boolean {
+/** Stores these pins as the cluster's shared sources, by their roles. Returns whether any of them has changed. */
+function setClusterSources(tx: Transaction, cluster: Cluster, pins: readonly Pin[]): boolean {
   const sources = { ...cluster.sources };
   for (const role of SOURCE_ROLES) {
     const found = pinFor({ role }, pins);
@@ -102,10 +104,10 @@ export function applyClusterSourcesSet(
   const pins: Pin[] = [];
   if (nixpkgs !== undefined) pins.push({ ...nixpkgs, role: 'nixpkgs' });
   if (microvm !== undefined) pins.push({ ...microvm, role: 'microvm' });
-  return take(tx, cluster, pins) ? done() : unchanged();
+  return setClusterSources(tx, cluster, pins) ? done() : unchanged();
 }
 
-/** The pins that the next build of a VM must use. The first one for a source counts. */
+/** Returns the pins that the next build of a VM must use. If several pin the same source, the first wins. */
 export function fixedPins(state: ClusterState, vm: Vm): Pin[] {
   if (vm.spec.source.kind !== 'inline') return [];
   const member = revisionOfMember(state, vm);
@@ -116,14 +118,14 @@ export function fixedPins(state: ClusterState, vm: Vm): Pin[] {
 }
 
 /**
- * Gives the cluster and the VM's set the versions that they lack, and returns whether there were any. So of two hosts
- * that have looked at the same time, the second changes nothing.
+ * Stores those of `pins` that the cluster and the VM's set still lack, and returns whether anything changed. If two
+ * hosts look up a source at the same time, the second result is therefore ignored.
  */
 export function shareSources(tx: Transaction, cluster: Cluster, vm: Vm, pins: readonly Pin[]): boolean {
   if (vm.spec.source.kind !== 'inline') return false;
   const fixed = fixedPins(tx.state, vm);
   const first = pins.filter(({ role }) => role !== undefined && cluster.sources?.[role] === undefined);
-  const isTaken = take(tx, cluster, first);
+  const isTaken = setClusterSources(tx, cluster, first);
   const member = revisionOfMember(tx.state, vm);
   if (member === undefined) return isTaken;
   const { set, revision } = member;

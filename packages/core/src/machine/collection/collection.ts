@@ -1,4 +1,7 @@
-/** Carries out a plan in one log entry. Each step follows the rule of its command. */
+/**
+ * Applies the plan of a collection in one log entry. A plan has one item for each object, and an item is a list of
+ * steps. Each step is an ordinary command, applied by that command's rule.
+ */
 
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
@@ -54,7 +57,10 @@ export function outdatedPlanText(collection: string): string {
   return `collection ${collection} has changed since the plan was made, and nothing was done: see the new plan with \`n3xctl diff\``;
 }
 
-/** Takes the steps of one object, and marks it. After a refusal the caller must take the changes back. */
+/**
+ * Applies the steps for one object, and marks the object as belonging to the collection if the item owns it. After a
+ * refusal, the caller must roll the changes back.
+ */
 export function applyItem(tx: Transaction, collection: string, item: Item, term: number): Verdict {
   const before = findDeclarable(tx.state, item);
   let changed = false;

@@ -94,7 +94,7 @@ const itemSchema = z
     kind: since(6, 'refuse', z.enum(DECLARED_KINDS), ['backuptarget', 'backupschedule', 'image', 'device']),
     name: vmNameSchema,
     steps: since(8, 'refuse', z.array(stepSchema).max(STEPS_MAX + VOLUMES_MAX), ({ length }) => length > STEPS_MAX),
-    /** Of a VM. They change after the steps. */
+    /** Changes to the volumes of a VM. They are applied after the steps. */
     volumes: since(6, 'refuse', z.array(volumeChangeSchema).max(VOLUMES_MAX).optional()),
     /** Whether the object belongs to the collection afterwards. If not, it keeps its owner. */
     owns: z.boolean(),
@@ -108,7 +108,7 @@ export type Item = z.infer<typeof itemSchema>;
 
 /** Commands about collections. */
 export const COLLECTION_COMMANDS = [
-  /** Takes all steps in order, or none. */
+  /** Applies all steps in order, or none of them. */
   z.strictObject({
     type: z.literal('collectionApply'),
     name: collectionNameSchema,

@@ -1,4 +1,7 @@
-/** What one item of a plan does to guests and data. `apply` decides by this, so it belongs to the command format. */
+/**
+ * Classifies what one item of a collection's plan does to guests and data. The state machine's `apply` depends on the
+ * result, so this logic is part of the command format.
+ */
 
 import { templateRevision } from '../../model/set/vm-set.ts';
 import { deletionsOf } from '../deletion/deletions.ts';

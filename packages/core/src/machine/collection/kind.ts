@@ -1,4 +1,7 @@
-/** Collections. Only their members have records. */
+/**
+ * Registers the command for collections with the state machine. A collection has no record of its own: each member's
+ * record names its collection.
+ */
 import { kind } from '../kind.ts';
 import { applyCollection } from './collection.ts';
 import { COLLECTION_COMMANDS } from './commands.ts';

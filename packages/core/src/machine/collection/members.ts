@@ -1,4 +1,7 @@
-/** The objects that files can declare. `apply` computes the hashes here, so they belong to the command format. */
+/**
+ * Finds and hashes the objects that files can declare. The state machine's `apply` computes these hashes, so they are
+ * part of the command format.
+ */
 
 import { assert } from '../../base/assert.ts';
 import { DECLARED_KINDS, type DeclaredKind } from '../../model/collection/collection.ts';
@@ -12,10 +15,10 @@ import type { ClusterState } from '../state/state.ts';
 
 /** An object that files can declare. */
 export type Declarable = Subjects[DeclaredKind];
-/** Names such an object. */
+/** The kind and name of a declarable object. */
 export type Reference = Pick<Declarable, 'kind' | 'name'>;
 
-/** For example `vm web`. It is unique. */
+/** Returns a unique label for an object, for example `vm web`. */
 export function referenceText({ kind, name }: Reference): string {
   return `${kind} ${name}`;
 }
@@ -25,7 +28,7 @@ export function findDeclarable(state: ClusterState, { kind, name }: Reference): 
   return kind === 'project' ? findProject(state, name) : state.table(kind).get(name);
 }
 
-/** Whether its hosts are removing the object. */
+/** Whether the object is marked as deleted, and its hosts are still removing it. */
 export function isDeleting(object: Declarable): boolean {
   return 'deleting' in object && object.deleting;
 }

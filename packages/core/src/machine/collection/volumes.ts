@@ -1,4 +1,7 @@
-/** A plan names volumes by their VM, because a new VM's volumes get their uids from the log entry. */
+/**
+ * Turns the volume changes in a collection's plan into commands. A plan identifies a volume by its VM and its name,
+ * because the volumes of a new VM get their uids only when the log entry is applied.
+ */
 import { type VmSpec, vmVolumes } from '../../model/vm/vm.ts';
 import type { StoredVolume, VmVolume } from '../../model/volume/volume.ts';
 import type { ClusterState } from '../state/state.ts';

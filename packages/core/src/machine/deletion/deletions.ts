@@ -1,6 +1,7 @@
 /**
- * Finds the VMs and data that a user's command deletes: immediately, through a set, or through a setting. The user needs
- * the right to delete each of them (`access/needs.ts`), and `apply` makes sure that they are still the same (`permit.ts`).
+ * Finds the VMs and data that a user's command deletes: immediately, through a set, or through a setting. The user
+ * needs the right to delete each of them (`access/needs.ts`), and `apply` checks that the list has not changed since
+ * (`permit.ts`). Each `of...` function returns the deletions for one kind of object or action.
  */
 import { isActive } from '../../model/backup/backup-job.ts';
 import { memberName, type VmSet } from '../../model/set/vm-set.ts';
@@ -35,7 +36,10 @@ function ofSnapshots(snapshots: readonly Snapshot[], why: string): Deletion[] {
   return snapshots.map(({ id }) => ({ kind: 'snapshot', id, why }));
 }
 
-/** A volume takes its snapshots along. The user who brought it from another project has answered for the older ones. */
+/**
+ * Returns the deletion of a volume and of its snapshots. Snapshots from another project are left out, because the user
+ * who moved the volume here was already authorised for those.
+ */
 function ofVolume(state: ClusterState, owned: OwnedVolume, why: string): Deletion[] {
   const snapshots = snapshotsOf(state, owned.volume).filter(
     ({ purpose, vm }) => (purpose === 'user' || purpose === 'schedule') && projectOf(vm) === projectOf(ownerOf(owned)),
@@ -43,15 +47,21 @@ function ofVolume(state: ClusterState, owned: OwnedVolume, why: string): Deletio
   return [{ kind: 'volume', id: owned.volume.uid, why }, ...ofSnapshots(snapshots, why)];
 }
 
-/** `fate` says which of its volumes go: none, all, or all that are not marked to be kept. */
+/**
+ * Returns the deletion of a VM. `fate` says which of its volumes are deleted with it: none, all, or those not marked to
+ * be kept.
+ */
 function ofVm(state: ClusterState, vm: Vm | undefined, fate: 'none' | 'unkept' | 'all', why: string): Deletion[] {
   if (vm === undefined || vm.deleting) return [];
   const volumes = vmVolumes(vm).filter(({ keep }) => fate === 'all' || (fate === 'unkept' && keep !== true));
   return [{ kind: 'vm', id: vm.name, why }, ...volumes.flatMap((volume) => ofVolume(state, { volume, vm }, why))];
 }
 
-/** A volume with a new name leaves the reach of the policies about its old name. */
-function ofTaking(state: ClusterState, uid: string, vm: string, as: string | undefined, spec?: VmSpec): Deletion[] {
+/**
+ * Returns the deletions implied by giving a volume to a VM. It counts as deleted if the VM is disposable, or if the
+ * volume gets a new owner or name, because policies about its old name then no longer protect it.
+ */
+function ofAttaching(state: ClusterState, uid: string, vm: string, as: string | undefined, spec?: VmSpec): Deletion[] {
   const owned = volumeOf(state, uid);
   if (owned === undefined || owned.vm?.name === vm) return [];
   if (spec?.disposable === true) return ofVolume(state, owned, 'A disposable VM may lose its volumes');
@@ -59,10 +69,14 @@ function ofTaking(state: ClusterState, uid: string, vm: string, as: string | und
   return keepsName ? [] : ofVolume(state, owned, 'Under another VM or name, the volume could be deleted');
 }
 
+/**
+ * Returns the deletions implied by giving a VM this spec: volumes that a new VM takes over, or data that an existing VM
+ * puts at risk by becoming disposable.
+ */
 function ofSpec(state: ClusterState, name: string, spec: VmSpec): Deletion[] {
   const vm = state.vm(name);
   if (vm === undefined) {
-    return volumeSpecs(spec).flatMap((one) => (one.from ? ofTaking(state, one.from, name, one.name, spec) : []));
+    return volumeSpecs(spec).flatMap((one) => (one.from ? ofAttaching(state, one.from, name, one.name, spec) : []));
   }
   if (!givesUpData(vm, spec)) return [];
   const why = 'A disposable VM may lose its data';
@@ -102,6 +116,7 @@ function ofSet(state: ClusterState, command: SetChange): Deletion[] {
   return members.flatMap(({ name }) => templates.flatMap((template) => ofSpec(state, name, template)));
 }
 
+/** Returns the snapshots and replicas that new protection settings of a volume would delete. */
 function ofSettings(state: ClusterState, uid: string, changes: ProtectionChanges): Deletion[] {
   const { volume, vm } = volumeOf(state, uid) ?? {};
   if (volume === undefined) return [];
@@ -119,12 +134,16 @@ function ofSettings(state: ClusterState, uid: string, changes: ProtectionChanges
   return [...scheduled, ...ofSnapshots(replicas, 'The end of replication deletes it')];
 }
 
+/** Returns the deletion of a VM's current data, if the VM exists. */
 function ofReplacing(state: ClusterState, name: string | undefined, why: string): Deletion[] {
   return name === undefined || state.vm(name) === undefined ? [] : [{ kind: 'disks', id: name, why }];
 }
 
-/** Sets delete the members that stay with a removed host. */
-function ofRemoval(state: ClusterState, name: string): Deletion[] {
+/**
+ * Returns the deletions caused by removing a host. Sets delete those of their members that cannot continue on another
+ * host.
+ */
+function ofHostRemoval(state: ClusterState, name: string): Deletion[] {
   return [...state.vmsOnHost(state.hostByName(name)?.id)]
     .filter((vm) => vm.memberOf !== undefined && !vm.protected && !isFenced(vm.spec) && hasNoOtherCopy(state, vm))
     .sort((a, b) => (a.name < b.name ? -1 : 1))
@@ -167,7 +186,7 @@ export function deletionsOf(state: ClusterState, command: Command): Deletion[] {
     case 'volumeAttach': {
       const isExchange = state.vm(command.name)?.memberOf !== undefined && inForce(state, 7);
       const replaced = isExchange ? ofReplacing(state, command.name, 'The volume replaces its data') : [];
-      return [...ofTaking(state, command.uid, command.name, command.as), ...replaced];
+      return [...ofAttaching(state, command.uid, command.name, command.as), ...replaced];
     }
     case 'volumeSet':
       return ofSettings(state, command.uid, command.changes);
@@ -196,7 +215,7 @@ export function deletionsOf(state: ClusterState, command: Command): Deletion[] {
     case 'backupCancel':
       return ofCancel(state, command.job);
     case 'hostRemove':
-      return ofRemoval(state, command.name);
+      return ofHostRemoval(state, command.name);
     default:
       // `snapshotDelete` and `volumeRecreate` delete only the object of their own action.
       return [];

@@ -1,6 +1,7 @@
 /**
- * Keeps protected VMs and their data. The guard knows no commands: it looks at the changes of an entry, and takes them all
- * back if one of them is a loss. So a new command is covered without any code of its own.
+ * Enforces the protection of VMs and their data. The guard does not know individual commands. It inspects the changes
+ * that a log entry has made, and rolls them all back if any would lose protected data. So new commands are covered
+ * automatically. Each `of...` function checks one kind of change, and returns a refusal or undefined.
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
@@ -32,14 +33,20 @@ export function protectedSpecRefusal(vm: Vm, spec: VmSpec): Verdict | undefined 
   return isLoss ? refusal(vm.name, 'make it disposable') : undefined;
 }
 
-/** The protected VM whose data a volume is. That includes the volumes that a restore or a failover took from it. */
+/**
+ * Returns the name of the protected VM that a volume belongs to, if any. That includes the volumes that a restore or a
+ * failover took from the VM.
+ */
 function keeperOf(state: ClusterState, { volume, vm }: OwnedVolume): string | undefined {
   const wasReplaced = 'kind' in volume && volume.replaced !== undefined && volume.deleting !== true;
   const keeper = wasReplaced ? state.vm(volume.formerVm) : vm;
   return keeper?.protected === true ? keeper.name : undefined;
 }
 
-/** `volume` is as it was before the entry. */
+/**
+ * Refuses a change that takes a volume from the protected VM `keeper`, or that deletes its snapshots sooner. `volume`
+ * is as it was before the entry.
+ */
 function ofVolume(state: ClusterState, keeper: string, volume: VmVolume | StoredVolume): Verdict | undefined {
   if (!volume.created) return undefined;
   // While it is being restored it has no data of its own, and may be replaced. But its snapshots must stay with the VM.
@@ -88,7 +95,8 @@ function ofSet(state: ClusterState, uid: string): Verdict | undefined {
 
 function ofNewJob(state: ClusterState, job: BackupJob): Verdict | undefined {
   if (job.type !== 'delete') return undefined;
-  // Until a VM that was restored under another name has a backup of its own, that is its only one.
+  // A VM that was restored under another name depends on the backup that it came from, until it has a backup of its
+  // own.
   const needsIt = ({ restoredFrom, backups }: Vm): boolean =>
     inForce(state, 8) && restoredFrom === job.backup && (backups?.good ?? []).length === 0;
   const vms = [job.vm, ...[...state.indexes.protectedVms].sort()].flatMap((name) => state.vm(name) ?? []);
@@ -120,7 +128,10 @@ function ofChange(state: ClusterState, { before, object }: ObjectChange, propose
   }
 }
 
-/** Does the work of an entry, unless that costs a protected VM or its data. It must be the first work of the entry. */
+/**
+ * Runs `work`, and rolls it back with a refusal if it would lose a protected VM or its data. Nothing else may have
+ * changed in `tx` before this call.
+ */
 export function guarded(tx: Transaction, proposer: Proposer, work: () => Verdict): Verdict {
   if (tx.state.indexes.protectedVms.size === 0) return work();
   return tx.allOrNothing(() => {

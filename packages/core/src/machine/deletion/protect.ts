@@ -1,4 +1,4 @@
-/** Protects a VM against deletion, and lifts that. `guard.ts` enforces it. */
+/** Turns a VM's protection against deletion on or off. `guard.ts` enforces the protection. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import { aboutVm } from '../about.ts';
@@ -10,8 +10,8 @@ import type { VmCommand } from '../vm/commands.ts';
 import { unknownVm } from '../vm/vm.ts';
 import { isUnwanted } from './guard.ts';
 
-/** Why the promise could not be kept. A deletion that is under way cannot be stopped. */
-function obstacle(state: ClusterState, vm: Vm): string | undefined {
+/** Why the VM cannot be protected, or undefined if it can. A deletion that is under way cannot be stopped. */
+function whyUnprotectable(state: ClusterState, vm: Vm): string | undefined {
   const { name, memberOf } = vm;
   if (vm.deleting || isUnwanted(state, vm)) return 'it is being deleted';
   if (vm.spec.disposable === true) {
@@ -37,7 +37,7 @@ export function applyVmProtect(tx: Transaction, { name, isOn, ifModifiedIndex }:
     tx.event(aboutVm(name), 'Unprotected', 'it and its data can be deleted again', 'warning');
     return done();
   }
-  const why = obstacle(tx.state, vm);
+  const why = whyUnprotectable(tx.state, vm);
   if (why !== undefined) return no(ERROR_CODES.refused, `VM ${name} cannot be protected: ${why}`, { name });
   tx.put({ ...rest, protected: true });
   tx.event(aboutVm(name), 'Protected', 'nobody can delete it or its data');

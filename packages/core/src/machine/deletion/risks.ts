@@ -1,4 +1,4 @@
-/** Settings that delete nothing now, and lead n3x to delete data later. */
+/** Detects changes of settings that delete nothing now, but lead n3x to delete data later. */
 
 import type { BackupSchedule, ScheduleSettings } from '../../model/backup/backup-schedule.ts';
 import { keepsLess } from '../../model/snapshot/retention.ts';
@@ -30,26 +30,26 @@ export function endangeredSnapshots(state: ClusterState, volume: VmVolume, next:
   return snapshotsOf(state, volume, 'schedule').filter(({ moment }) => moment !== undefined);
 }
 
-/** The settings of a backup schedule that decide how long its backups stay. An absent one does not change. */
-type Keeping = { readonly [K in 'keep' | 'at']?: ScheduleSettings[K] | undefined };
+/** The settings of a backup schedule that decide how long its backups are kept. An absent setting is unchanged. */
+type RetentionChanges = { readonly [K in 'keep' | 'at']?: ScheduleSettings[K] | undefined };
 
 /** Whether a schedule may delete backups earlier with new settings. More times of the day push them out sooner. */
 export function keepsFewerBackups(
   { settings }: BackupSchedule,
-  { keep = settings.keep, at = settings.at }: Keeping,
+  { keep = settings.keep, at = settings.at }: RetentionChanges,
 ): boolean {
   return at.length > settings.at.length || keepsLess(keep, settings.keep);
 }
 
 /** The VMs whose backups a schedule may delete earlier with new settings. */
-export function endangeredBackups(state: ClusterState, schedule: BackupSchedule, next: Keeping): Vm[] {
+export function endangeredBackups(state: ClusterState, schedule: BackupSchedule, next: RetentionChanges): Vm[] {
   if (!keepsFewerBackups(schedule, next)) return [];
   // Earlier builds did not record the schedules of a restored VM's original, and a restore in place does not either.
-  const mayBeHeir = (vm: Vm): boolean =>
+  const mayInheritBackups = (vm: Vm): boolean =>
     vm.restoredFrom !== undefined && inForce(state, 8) && projectOf(vm.name) === projectOf(schedule.name);
   return [...state.vms()].filter(
     (vm) =>
       vm.backups?.schedules.some((one) => one.schedule === schedule.name) ||
-      (mayBeHeir(vm) && hasLabels(vm, schedule.settings.select)),
+      (mayInheritBackups(vm) && hasLabels(vm, schedule.settings.select)),
   );
 }

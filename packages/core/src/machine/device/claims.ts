@@ -1,6 +1,7 @@
 /**
- * A VM can lose a device in the log while its process still has it: by an update, or by a failover that leaves it frozen.
- * Its claim then stays with the device until the host releases it. This follows every command, so no rule can forget it.
+ * Maintains the former claims of devices. A VM can lose a device in the log while its process still holds it: through
+ * an update, or through a failover that leaves the VM frozen. A former claim then reserves the device until the host
+ * releases it. This runs after every command, so that no rule can forget it.
  */
 import type { Device } from '../../model/device/device.ts';
 import { claimedDevices, mappingOn } from '../../model/device/device-uses.ts';
@@ -13,6 +14,7 @@ function claimsOn(vm: Vm, hostId: number, name: string): boolean {
   return vm.assignment?.hostId === hostId && claimedDevices(vm.spec).includes(name);
 }
 
+/** Returns a device's former claims after the VMs in `before` have changed into those in `after`. */
 function formerClaimsOf(
   tx: Transaction,
   device: Device,
@@ -22,7 +24,7 @@ function formerClaimsOf(
   const claims = [...device.formerClaims];
   for (const vm of before) {
     const hostId = vm.assignment?.hostId ?? 0;
-    // Behind another former claim, it has never started.
+    // If the host already has a former claim, this VM was still waiting for the device, and has never started with it.
     if (!claimsOn(vm, hostId, device.name) || claims.some((one) => one.hostId === hostId)) continue;
     claims.push({ hostId, vm: vm.name, uid: vm.uid, generation: vm.generation, index: tx.index });
   }
@@ -33,7 +35,10 @@ function formerClaimsOf(
   );
 }
 
-/** Brings claims and grants in line with the entry's changes. `isRemoved`: its VM's host says that nothing of it is left. */
+/**
+ * Updates the former claims and the project grants of all devices after the changes of a log entry. `isRemoved` says
+ * that the VM's host has reported the VM as completely removed, so no claim remains.
+ */
 export function settleDevices(tx: Transaction, isRemoved: boolean): void {
   const devices = tx.state.table('device');
   if (devices.size === 0) return;

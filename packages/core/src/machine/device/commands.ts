@@ -20,7 +20,7 @@ export const DEVICE_COMMANDS = [
   z.strictObject({ type: z.literal('deviceGrant'), name, add: projects, remove: projects }),
   /** With `host`, it deletes only that mapping, unless it is the last one. */
   z.strictObject({ type: z.literal('deviceDelete'), name, host: nameSchema.optional() }),
-  /** No process is left of the former claim from `index`. */
+  /** The host reports that no process holds the former claim that was made at `index` any more. */
   z.strictObject({ type: z.literal('deviceRelease'), name, hostId: z.int().min(1), index: z.int().min(1) }),
 ] as const;
 

@@ -1,4 +1,7 @@
-/** Devices: their mappings, their grants, and the end of former claims. */
+/**
+ * Applies the commands about devices. A mapping says which hardware or folder a device stands for on one host. A grant
+ * lets a project use the device. A former claim reserves it for a process that may still hold it.
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { DEVICE_HOSTS_MAX, DEVICES_MAX, type Device } from '../../model/device/device.ts';
 import { deviceType, mappingOn, mappingText, overlap, usedDevices } from '../../model/device/device-uses.ts';
@@ -15,14 +18,14 @@ import { notStoppedRefusal } from '../volume/quiet.ts';
 import { DEVICE_COMMANDS, type DeviceCommand } from './commands.ts';
 import { deviceSets, deviceUsers } from './uses.ts';
 
-/** Without mappings, the device is deleted. */
+/** The new settings of a device. An empty list of mappings deletes the device. */
 type Settings = Pick<Device, 'name' | 'mappings' | 'projects'>;
 
 function unknownDevice(name: string): Verdict {
   return notFound('device', name, '`n3xctl device list` shows all devices');
 }
 
-/** Why the users of a device forbid these settings. */
+/** Why the VMs and sets that use a device prevent these new settings, or undefined if they do not. */
 function whyInUse(state: ClusterState, before: Device, next: Settings): string | undefined {
   const sets = deviceSets(state, before.name).map((usedBy) => ({ usedBy, host: null, state: 'waits' }));
   for (const { usedBy, host, state: use } of [...deviceUsers(state, before), ...sets]) {
@@ -41,6 +44,7 @@ function whyInUse(state: ClusterState, before: Device, next: Settings): string |
   return undefined;
 }
 
+/** Why the mappings conflict: they name a host twice, or overlap a mapping of another device. */
 function whyTaken(state: ClusterState, { name, mappings }: Settings): string | undefined {
   const wanted = new Map(mappings.map((one) => [one.host, one]));
   if (wanted.size < mappings.length) return `device ${name} names a host twice: give the second mapping another device`;
@@ -80,14 +84,15 @@ function sorted({ name, mappings, projects }: Settings): Settings {
   };
 }
 
-function judge(state: ClusterState, next: Settings): Verdict {
+/** Returns the verdict for new settings without storing them. */
+function checkSettings(state: ClusterState, next: Settings): Verdict {
   const before = state.table('device').get(next.name);
   return before !== undefined && same(sorted(before), next) ? unchanged() : (refusalOf(state, next) ?? done());
 }
 
 function store(tx: Transaction, settings: Settings): Verdict {
   const next = sorted(settings);
-  const verdict = judge(tx.state, next);
+  const verdict = checkSettings(tx.state, next);
   if (!verdict.ok || !verdict.changed) return verdict;
   const about = { kind: 'device', name: next.name } as const;
   const before = tx.state.table('device').get(next.name);
@@ -106,7 +111,8 @@ function store(tx: Transaction, settings: Settings): Verdict {
   return verdict;
 }
 
-function mapped(
+/** Returns the settings of a device with one mapping added or replaced, or a refusal. */
+function withMapping(
   state: ClusterState,
   { name, mapping, projects, replace }: DeviceCommand<'deviceMap'>,
 ): Settings | Verdict {
@@ -129,7 +135,7 @@ function mapped(
 }
 
 function applyMap(tx: Transaction, command: DeviceCommand<'deviceMap'>): Verdict {
-  const next = mapped(tx.state, command);
+  const next = withMapping(tx.state, command);
   return 'ok' in next ? next : store(tx, next);
 }
 

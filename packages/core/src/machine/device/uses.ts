@@ -40,7 +40,7 @@ export function deviceSets(state: ClusterState, name: string): string[] {
     .map((set) => set.name);
 }
 
-/** Why a VM or set cannot have a device on any host, and the way out. */
+/** Why a VM or set cannot have a device on any host, with advice for the user. Undefined if it can. */
 export function whyUnusable(
   state: ClusterState,
   owner: string,

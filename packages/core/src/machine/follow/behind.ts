@@ -1,4 +1,7 @@
-/** The hosts and guests that commits have left behind, and which of them can catch up. */
+/**
+ * Tracks the lags of a follow, and decides which of them can catch up. A lag is a host or guest (VM or set) that a
+ * commit has not reached.
+ */
 import { type BackoffLimits, backoffDelay } from '../../base/backoff.ts';
 import { type Changing, FOLLOWED_OBJECTS_MAX, type Follow, isAmong, type Lag } from '../../model/follow/follow.ts';
 import { type Host, hostLabels } from '../../model/host/host.ts';
@@ -13,7 +16,7 @@ import type { Transaction } from '../state/transaction.ts';
 import { hasDrift, isGuest, isUnwell, leftBuild } from './guests.ts';
 import { rolloutOf } from './next.ts';
 
-/** Between two tries to catch up. Each may drain a host. */
+/** The back-off between two attempts to catch up, in ms. Each attempt may drain a host. */
 const CATCH_UP: BackoffLimits = [60_000, 86_400_000];
 
 /** Whether a follow may update a host. */
@@ -22,22 +25,23 @@ export function selects({ settings }: Follow, host: Host | undefined): host is H
   return Object.entries(settings.rollout.select ?? {}).every(([key, value]) => hostLabels(host)[key] === value);
 }
 
-/** The build that a guest has left by a rollback, for as long as the follow respects that. */
+/** Returns the spec that a guest was rolled back from, as long as the follow must not deploy that spec again. */
 export function heldFrom({ retries, behind, failed }: Follow, guest: Vm | VmSet): VmSpec | undefined {
   const left = leftBuild(guest);
   if (left === undefined || retries) return undefined;
   // Each further commit would cost the guest two restarts.
   if (left.hasFailed) return isAmong(failed, guest) ? left.spec : undefined;
   const held = behind?.filter(({ cause }) => cause === 'rollback');
-  // Without drift, the rollback has only ended a change by hand.
+  // If the guest matches its declaration, the rollback has only undone a manual change.
   return hasDrift(guest) || isAmong(held, guest) ? left.spec : undefined;
 }
 
-/** Whether a guest has given up the build of its declaration. */
-function hasGivenUp(guest: Vm | VmSet): boolean {
+/** Whether a guest was rolled back because its declared build failed. */
+function hasFailedBuild(guest: Vm | VmSet): boolean {
   return leftBuild(guest)?.hasFailed === true && hasDrift(guest);
 }
 
+/** Whether a recorded lag still applies. */
 function isBehind(state: ClusterState, follow: Follow, { kind, name, cause, commit, failure }: Lag): boolean {
   if (kind === 'host') {
     const host = state.hostByName(name);
@@ -51,21 +55,24 @@ function isBehind(state: ClusterState, follow: Follow, { kind, name, cause, comm
   if (cause === 'rollback') return leftBuild(guest)?.hasFailed === false;
   if (cause === 'failed') return leftBuild(guest)?.hasFailed === true;
   const isOutdated = guest.kind === 'vmset' && setProgress(state, guest).updated < guest.replicas;
-  return hasGivenUp(guest) || isUnwell(state, guest) || isOutdated;
+  return hasFailedBuild(guest) || isUnwell(state, guest) || isOutdated;
 }
 
-/** What is still behind. */
+/** Returns the follow's recorded lags that still apply. */
 export function lagsOf(state: ClusterState, follow: Follow): Lag[] {
   return (follow.behind ?? []).filter((one) => isBehind(state, follow, one));
 }
 
-/** The follow with this list of what is behind. */
+/** Returns the follow with `lags` as its list of hosts and guests that are behind. */
 export function withLags<T extends Follow>(follow: T, lags: readonly Lag[]): T {
   const behind = lags.slice(0, ROLLOUT_HOSTS_MAX + FOLLOWED_OBJECTS_MAX);
   return { ...follow, behind: behind.length === 0 ? undefined : behind };
 }
 
-/** What is behind after a change whose hosts are through. `follow` already has the hosts that have got it. */
+/**
+ * Returns the lags that remain after a change whose rollout has ended. `follow.hosts` must already include the hosts
+ * that got the commit.
+ */
 export function lagsAfter({ state, atMs }: Transaction, follow: Changing): Lag[] {
   const { change, behind = [] } = follow;
   const { commit, held = [], spared = [] } = change;
@@ -99,12 +106,13 @@ function canCatchUp(state: ClusterState, follow: Follow, { kind, name, cause }: 
     return cause === 'skipped' && host?.reachable === true && !isByHand;
   }
   const guest = findDeclarable(state, { kind, name });
-  return cause === 'unwell' && isGuest(guest) && hasGivenUp(guest) && !isUnwell(state, guest);
+  return cause === 'unwell' && isGuest(guest) && hasFailedBuild(guest) && !isUnwell(state, guest);
 }
 
 /**
- * What can catch up with the last commit that has begun, at the wall-clock time `atMs`: the hosts that are back, or else
- * one guest that is well again. So the failure of a guest concerns no other.
+ * Returns the lags that can catch up with the last commit that has begun, at the wall-clock time `atMs`: all hosts that
+ * are back, or else one guest that is healthy again. Guests catch up one at a time, so that the failure of one does not
+ * affect the others.
  */
 export function dueLags(state: ClusterState, follow: Follow, atMs: number): Lag[] {
   if (follow.behind === undefined || follow.head === undefined || follow.paused || follow.change) return [];

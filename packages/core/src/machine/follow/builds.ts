@@ -1,4 +1,7 @@
-/** The guests that hosts build while a commit waits, so that a broken package shows before anything restarts. */
+/**
+ * Tracks the builds of guests that hosts run in advance while a follow's commit waits, so that a broken package is
+ * noticed before anything restarts.
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type AheadBuild, type Change, type FollowStep, isChanging } from '../../model/follow/follow.ts';
 import { findDeclarable, referenceText } from '../collection/members.ts';
@@ -22,7 +25,7 @@ export function buildsFor({ builds }: Change, steps: readonly FollowStep[]): Ahe
   return builds.filter(({ guest }) => guests.has(referenceText(guest)));
 }
 
-/** A build that is not there. It has no `result` while its host has not reported. */
+/** A build that has not succeeded yet. It has no `result` until its host reports one. */
 export interface AwaitedBuild {
   readonly name: string;
   readonly host: string;
@@ -30,7 +33,10 @@ export interface AwaitedBuild {
   readonly message: string;
 }
 
-/** The builds that `steps` wait for. A host that is away holds nothing up, and neither does the failure of an unwell guest. */
+/**
+ * Returns the builds that `steps` must wait for. Builds on unreachable hosts are ignored, and so are failed builds of
+ * guests that are not ready anyway.
+ */
 export function awaitedBuilds(state: ClusterState, change: Change, steps: readonly FollowStep[]): AwaitedBuild[] {
   return buildsFor(change, steps).flatMap((build) => {
     const host = state.host(builderOf(state, build));
@@ -41,7 +47,7 @@ export function awaitedBuilds(state: ClusterState, change: Change, steps: readon
   });
 }
 
-/** `followBuilt`. A host speaks only for the VMs that it must build. */
+/** Applies `followBuilt`. A host's reports count only for the VMs that it must build. */
 export function applyFollowBuilt(tx: Transaction, command: FollowCommand<'followBuilt'>): Verdict {
   const { name, hostId, commit } = command;
   const follow = tx.state.table('follow').get(name);

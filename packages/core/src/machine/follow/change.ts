@@ -1,4 +1,7 @@
-/** Edits of the commit that a follow has on its way. */
+/**
+ * Pure functions that update a follow's change. A change is the deployment of one commit that is in progress. Each of
+ * its steps applies some objects of one collection.
+ */
 import {
   type Change,
   type Changing,
@@ -17,7 +20,10 @@ export function changed(follow: Changing, fields: Partial<Change>): Changing {
   return { ...follow, change: { ...follow.change, ...fields } };
 }
 
-/** The follow with its next step behind it. `undo` takes that step back. */
+/**
+ * Returns the follow advanced past its next step, forwards or during a rollback. `undo` holds the steps that would
+ * revert a forward step.
+ */
 export function pastStep(follow: Changing, undo: readonly FollowStep[] = []): Changing {
   const { change } = follow;
   if (change.phase === 'stepsBack') return changed(follow, { undo: change.undo.slice(0, -1) });
@@ -27,7 +33,7 @@ export function pastStep(follow: Changing, undo: readonly FollowStep[] = []): Ch
   return changed(follow, { steps, applied: change.applied + 1, undo: [...change.undo, ...undo] });
 }
 
-/** The follow with a step for each object of its next step. Undefined if that step has only one. */
+/** Returns the follow with its next step split into one step per object. Undefined if that step has only one object. */
 export function withSplitStep(follow: Changing): Changing | undefined {
   const { phase, steps, applied, undo } = follow.change;
   const step = nextStepOf(follow.change);
@@ -37,7 +43,7 @@ export function withSplitStep(follow: Changing): Changing | undefined {
   return changed(follow, { steps: steps.toSpliced(applied, 1, ...parts) });
 }
 
-/** The follow with something that it could not delete or take back. Only the first one is kept. */
+/** Records in the change that something could not be deleted or rolled back. Only the first such message is kept. */
 export function withLeftover(follow: Changing, message: string): Changing {
   return changed(follow, { leftover: follow.change.leftover ?? { message: clip(message, FOLLOW_TEXT_MAX) } });
 }
@@ -48,7 +54,10 @@ export function withSpared(follow: Changing, objects: readonly Watched[]): Chang
   return guests.length === 0 ? follow : changed(follow, { spared: [...(follow.change.spared ?? []), ...guests] });
 }
 
-/** The follow with some objects noted as strays of its change. */
+/**
+ * Records objects as strays of the change. A stray still has the declaration of a commit that has failed or was
+ * replaced.
+ */
 export function withStrays(follow: Changing, objects: readonly Omit<Follow['strays'][number], 'commit'>[]): Changing {
   const all = new Map(follow.strays.map((one) => [referenceText(one), one]));
   for (const { kind, name, isStopped } of objects) {

@@ -25,9 +25,9 @@ export const BUILT_BATCH = 256;
 /** What a request of a follow has to wait for. `turns`: its guests must restart one after the other. */
 export const waitSchema = z.enum(['window', 'approval', 'turns']);
 
-/** One step of the leader. */
+/** One action of the leader that drives a follow. */
 export const followControlSchema = z.discriminatedUnion('type', [
-  /** The branch cannot be fetched now, or `commit` cannot be evaluated. Without a message, that is over. */
+  /** The branch cannot be fetched now, or `commit` cannot be evaluated. Without a message, the trouble has ended. */
   z.strictObject({
     type: z.literal('trouble'),
     message: message.optional(),
@@ -45,16 +45,22 @@ export const followControlSchema = z.discriminatedUnion('type', [
   since(8, 'refuse', z.strictObject({ type: z.literal('catchUp'), plan: commitPlanSchema })),
   /** The window has opened. Without `opening`, it has closed. */
   z.strictObject({ type: z.literal('window'), opening: openingSchema.optional() }),
-  /** Takes the change as far as the state allows. Without a change, forgets what is no longer behind. */
+  /**
+   * Advances the commit's deployment as far as the state allows. If none is in progress, forgets the hosts and guests
+   * that are no longer behind.
+   */
   z.strictObject({ type: z.literal('advance') }),
   /** The apply of the next step has found nothing to do. */
   z.strictObject({ type: z.literal('skip') }),
   /** The cluster has changed since the plan, so that the next step must wait too. */
   z.strictObject({ type: z.literal('wait'), on: waitSchema }),
-  /** A request was refused, or the time limit of a step has passed. Without a change, nothing can catch up. */
+  /**
+   * A request was refused, or the time limit of a step has passed. If no deployment is in progress, an attempt to catch
+   * up has failed.
+   */
   z.strictObject({ type: z.literal('fail'), message }),
 ]);
-/** One step of the leader. */
+/** One action of the leader that drives a follow. */
 export type FollowControl = z.infer<typeof followControlSchema>;
 
 /** Commands about follows. */
@@ -65,7 +71,7 @@ export const FOLLOW_COMMANDS = [
     name,
     settings: followSettingsSchema,
     key: keyReferenceSchema.optional(),
-    /** Each retry of the request draws another one. */
+    /** Each retry of the request generates a new secret. */
     draft: z.strictObject({ secretHash: secretHashSchema }),
   }),
   z.strictObject({
@@ -80,7 +86,7 @@ export const FOLLOW_COMMANDS = [
   z.strictObject({ type: z.literal('followResume'), name }),
   /** Allows the deletions of a commit, or accepts that it has rewritten the history. */
   z.strictObject({ type: z.literal('followApprove'), name, commit: commitSchema }),
-  /** `seen` is the `modifiedIndex` of the follow by which the leader has decided. */
+  /** `seen` is the `modifiedIndex` that the follow had when the leader made its decision. */
   z.strictObject({ type: z.literal('followControl'), name, seen: z.int().min(1), step: followControlSchema }),
   /** A host reports the system that it runs. */
   z.strictObject({ type: z.literal('followSystem'), name, hostId, system: systemPathSchema }),

@@ -1,4 +1,7 @@
-/** The ways in which the change of a follow ends, and what the follow remembers of it. */
+/**
+ * Ends the change of a follow (the deployment of one commit), and records its outcome: deployed, rolled back, replaced
+ * or refused.
+ */
 import { firstFew } from '../../base/first-few.ts';
 import { shortCommit } from '../../model/follow/branch.ts';
 import {
@@ -46,8 +49,8 @@ export function outcomeText({ commit, result, message, partial }: Omit<Outcome, 
   return `commit ${shortCommit(commit)} ${ending}${message && `: ${message}`}`;
 }
 
-/** The follow without a change, and with one more outcome. */
-export function ended(tx: Transaction, follow: Follow, outcome: Omit<Outcome, 'atMs'>): Follow {
+/** Emits the event for an outcome, and returns the follow with its change cleared and the outcome recorded. */
+export function endChange(tx: Transaction, follow: Follow, outcome: Omit<Outcome, 'atMs'>): Follow {
   const { commit, subject, result, message, partial } = outcome;
   const isWell = result === 'deployed' || result === 'replaced';
   tx.event(aboutFollow(follow), ENDINGS[result][0], outcomeText(outcome), isWell ? 'info' : 'error');
@@ -63,12 +66,12 @@ export function abortRollout(tx: Transaction, { change }: Follow): void {
   if (name !== undefined) setRollout(tx, { name, action: 'abort' });
 }
 
-/** The hosts of a follow, with those that have the system of its change now. */
+/** Returns the follow's list of hosts, updated for the hosts that now run the system of its change. */
 function hostsAfter({ state }: Transaction, { hosts, change }: Changing, isDeployed: boolean): Follow['hosts'] {
   const rollout = rolloutOf(state, change);
   const byId = new Map(hosts.filter(({ hostId }) => state.host(hostId)).map((one) => [one.hostId, one]));
   for (const { hostId, step, from, to, back } of rollout === undefined ? [] : hostsOf(state, rollout)) {
-    // On the way back, `from` is the system of the commit.
+    // During a rollback, `from` is the system of the commit.
     const system = back === true ? from : to;
     const hasIt = step === 'updated' || (step === 'unchanged' && isDeployed);
     if (hasIt && system !== undefined) byId.set(hostId, { hostId, commit: change.commit, system });
@@ -84,16 +87,19 @@ function withDigests({ state }: Transaction, collections: CommitPlan['collection
 }
 
 /** The objects that a change has been applied to. */
-function arrivedIn({ change }: Changing) {
+function appliedItems({ change }: Changing) {
   return change.steps.slice(0, change.applied).flatMap(({ items }) => items);
 }
 
-/** The follow after a change that only catches up. The outcome of its commit stays. */
-export function caughtUp(tx: Transaction, follow: Changing, failure?: string): Follow {
+/**
+ * Ends a change that only brought lagging hosts or guests up to date, and returns the follow. The recorded outcome of
+ * the commit is not changed.
+ */
+export function endCatchUp(tx: Transaction, follow: Changing, failure?: string): Follow {
   const { commit, hosts: names, steps } = follow.change;
   const hosts = hostsAfter(tx, follow, hasBegun(follow));
   const tried = [...names.map((name) => ({ kind: 'host', name })), ...steps.flatMap(({ items }) => items)];
-  const after = { ...withStrays(follow, failure === undefined ? arrivedIn(follow) : []), hosts, change: undefined };
+  const after = { ...withStrays(follow, failure === undefined ? appliedItems(follow) : []), hosts, change: undefined };
   const marked = (follow.behind ?? []).map((one) =>
     failure !== undefined && isAmong(tried, one) ? { ...one, failure: clip(failure, FOLLOW_TEXT_MAX) } : one,
   );
@@ -105,10 +111,10 @@ export function caughtUp(tx: Transaction, follow: Changing, failure?: string): F
   return withLags(after, lags);
 }
 
-/** The follow after its change has arrived everywhere, apart from what it has left behind. */
+/** Ends a successful change, and returns the follow. Hosts and guests that the commit has not reached are reported. */
 export function deployed(tx: Transaction, follow: Changing): Follow {
   const { commit, subject, collections, leftover, catchesUp } = follow.change;
-  if (catchesUp) return caughtUp(tx, follow);
+  if (catchesUp) return endCatchUp(tx, follow);
   const inUse = new Set(
     [...collections, ...declarables(tx.state).flatMap((one) => one.collection ?? [])].map(({ name }) => name),
   );
@@ -127,17 +133,19 @@ export function deployed(tx: Transaction, follow: Changing): Follow {
     const names = lags.map(({ kind, name }) => `${kind} ${name}`);
     const message = `it has left behind ${firstFew(names, NAMED)}`;
     const isPartial = lags.length > 0 && leftover === undefined;
-    return ended(tx, withLags(after, lags), isPartial ? { ...outcome, message, partial: true } : outcome);
+    return endChange(tx, withLags(after, lags), isPartial ? { ...outcome, message, partial: true } : outcome);
   }
   const rollout = rolloutOf(tx.state, follow.change);
   const skipped = (rollout ? hostsOf(tx.state, rollout) : []).filter(
     ({ step, hostId }) => step === 'skipped' && tx.state.host(hostId),
   );
   const lacking = `it has not reached ${listed(skipped.map(({ host }) => host))}: when all hosts are back, run \`n3xctl follow resume ${follow.name}\``;
-  return ended(tx, after, skipped.length === 0 || leftover ? outcome : { ...outcome, message: lacking });
+  return endChange(tx, after, skipped.length === 0 || leftover ? outcome : { ...outcome, message: lacking });
 }
 
-/** What stays with a commit that has failed, and what it has not reached, as further sentences. */
+/**
+ * Returns extra sentences for the message of a failed commit: where the commit remains, and what it has not reached.
+ */
 function restText({ state }: Transaction, follow: Changing): string {
   const { change } = follow;
   const rollout = rolloutOf(state, change);
@@ -161,12 +169,12 @@ function restText({ state }: Transaction, follow: Changing): string {
     .join('');
 }
 
-/** The follow after its change has been taken back, or the part of it that has failed. */
-export function returned(tx: Transaction, follow: Changing): Follow {
+/** Ends a failed change after all or part of it was rolled back, and returns the follow. */
+export function endRolledBack(tx: Transaction, follow: Changing): Follow {
   const { change } = follow;
-  if (change.catchesUp) return caughtUp(tx, follow, change.failure);
+  if (change.catchesUp) return endCatchUp(tx, follow, change.failure);
   const rollout = rolloutOf(tx.state, change);
-  // If only a failed guest went back, the hosts are through with the commit.
+  // If only a failed guest was rolled back, the hosts have finished their update.
   const areHostsDone = change.takesBack === 'failed' && (rollout === undefined || rollout.state === 'done');
   const hosts = hostsAfter(tx, follow, areHostsDone);
   const mustBeBack = (back: true | undefined) => back === true || change.takesBack !== 'failed';
@@ -177,16 +185,23 @@ export function returned(tx: Transaction, follow: Changing): Follow {
   const after = { ...follow, hosts };
   const lags = areHostsDone ? lagsAfter(tx, after) : lagsOf(tx.state, after);
   const partial = change.takesBack && true;
-  return ended(tx, withLags(after, lags), { ...change, result: 'returned', message, partial });
+  return endChange(tx, withLags(after, lags), { ...change, result: 'returned', message, partial });
 }
 
-/** The follow without the change that waits, if it has one. What that change has done stays. */
-export function replaced(tx: Transaction, follow: Follow, why: string): Follow {
+/**
+ * Abandons the follow's waiting change, if it has one, and returns the follow. What the change has already done is not
+ * rolled back.
+ */
+export function endReplaced(tx: Transaction, follow: Follow, why: string): Follow {
   if (!isChanging(follow)) return follow;
   const { change } = follow;
   const hosts = hostsAfter(tx, follow, false);
   abortRollout(tx, follow);
-  if (change.catchesUp) return caughtUp(tx, follow);
+  if (change.catchesUp) return endCatchUp(tx, follow);
   const message = hasBegun(follow) ? `its deployment had begun, and ${why}` : why;
-  return ended(tx, { ...withStrays(follow, arrivedIn(follow)), hosts }, { ...change, result: 'replaced', message });
+  return endChange(
+    tx,
+    { ...withStrays(follow, appliedItems(follow)), hosts },
+    { ...change, result: 'replaced', message },
+  );
 }

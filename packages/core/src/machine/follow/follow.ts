@@ -17,17 +17,20 @@ import { inForce } from '../in-force.ts';
 import { same } from '../state/difference.ts';
 import { inOrder } from '../state/in-order.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { beyondRequester } from '../user/grants.ts';
+import { escalationRefusal } from '../user/grants.ts';
 import { applyKeyCreate, machineKey, revokeKey } from '../user/key.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { changed } from './change.ts';
 import type { FollowCommand } from './commands.ts';
-import { abortRollout, aboutFollow, replaced } from './endings.ts';
+import { abortRollout, aboutFollow, endReplaced } from './endings.ts';
 
-/** Nobody has the secret of a follow's own key, so its expiry would only end the updates. */
+/**
+ * The lifetime of a key made for a follow. Nobody has its secret, so an expiry would add no safety and only stop the
+ * updates.
+ */
 const OWN_KEY_SECONDS = (100 * 365 * DAY_MS) / 1000;
 
-/** Applies `rule` to the follow of this name. */
+/** Wraps `rule` so that it gets the follow that the command names. An unknown name is refused. */
 export function onFollow<Command extends { readonly name: string }>(
   rule: (tx: Transaction, follow: Follow, command: Command) => Verdict,
 ): (tx: Transaction, command: Command) => Verdict {
@@ -39,14 +42,19 @@ export function onFollow<Command extends { readonly name: string }>(
   };
 }
 
+/**
+ * Looks up the machine key that a user has named for a follow. Refuses if it is invalid, or has more rights than that
+ * user.
+ */
 function existingKey(tx: Transaction, reference: string): Follow['key'] | Verdict {
   const key = tx.state.table('key').get(reference) ?? machineKey(tx.state, reference);
   if (key?.grant === undefined || key.expiresAtMs <= tx.atMs)
     return no(ERROR_CODES.refused, `there is no valid machine key ${reference}: create one with \`n3xctl key create\``);
-  return beyondRequester(tx, [key.grant]) ?? { id: key.id, isOwn: false };
+  return escalationRefusal(tx, [key.grant]) ?? { id: key.id, isOwn: false };
 }
 
-function ownKey(
+/** Creates an admin key for the follow. */
+function createOwnKey(
   tx: Transaction,
   { name, draft: { secretHash } }: FollowCommand<'followCreate'>,
 ): Follow['key'] | Verdict {
@@ -87,7 +95,8 @@ export function applyFollowCreate(tx: Transaction, command: FollowCommand<'follo
   }
   if (follows.size >= FOLLOWS_MAX)
     return no(ERROR_CODES.refused, `a cluster has at most ${FOLLOWS_MAX} follows: delete one first`);
-  const key = lockRefusal(settings) ?? (command.key === undefined ? ownKey(tx, command) : existingKey(tx, command.key));
+  const key =
+    lockRefusal(settings) ?? (command.key === undefined ? createOwnKey(tx, command) : existingKey(tx, command.key));
   if ('ok' in key) return key;
   const made = { createdAtMs: tx.atMs, createdIndex: tx.index, modifiedIndex: tx.index };
   tx.put<Follow>({
@@ -127,7 +136,7 @@ function changedSettings(before: FollowSettings, changes: FollowChanges): Follow
 }
 
 /** The settings by which a commit is checked and planned. */
-function planning({ flake, signers, take, skipsHosts, rollout }: FollowSettings): unknown {
+function planningSettings({ flake, signers, take, skipsHosts, rollout }: FollowSettings): unknown {
   return [flake, signers, take, skipsHosts, rollout];
 }
 
@@ -142,10 +151,11 @@ export function applyFollowSet(tx: Transaction, follow: Follow, command: FollowC
   let next: Follow = { ...follow, settings, key, trouble: undefined };
   if (isChanging(next) && !same(settings.window, follow.settings.window)) next = changed(next, { opening: undefined });
   const isOpen = follow.change?.phase === 'planned' || (lastFailure(follow)?.result ?? 'returned') !== 'returned';
-  if (isOpen && (key !== follow.key || !same(planning(settings), planning(follow.settings))))
+  if (isOpen && (key !== follow.key || !same(planningSettings(settings), planningSettings(follow.settings))))
     next = {
-      ...replaced(tx, next, 'the settings of the follow have changed'),
-      // What catches up does so again, and the rest keeps its drift.
+      ...endReplaced(tx, next, 'the settings of the follow have changed'),
+      // A catch-up keeps the head, so that it is simply tried again, and manual changes to other objects are not
+      // overwritten.
       head: follow.change?.catchesUp && settings.flake === follow.settings.flake ? follow.head : undefined,
     };
   tx.put(next);

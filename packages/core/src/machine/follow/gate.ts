@@ -1,4 +1,7 @@
-/** Whether the objects of a step have become what the step asked for. */
+/**
+ * Evaluates the gate of a follow's step. A gate is the list of objects that must be ready, or deleted, before the next
+ * step begins.
+ */
 import type { Change, Watched } from '../../model/follow/follow.ts';
 import { SWITCHING } from '../../model/follow/switching.ts';
 import { templateRevision, type VmSet } from '../../model/set/vm-set.ts';
@@ -8,7 +11,7 @@ import { isAvailable, setProgress, whatSetWaitsFor } from '../set/progress.ts';
 import type { ClusterState } from '../state/state.ts';
 import { effectiveStatus } from '../vm/effective.ts';
 
-/** An object that holds a gate, with the reason in one line. */
+/** Why an object blocks a gate. `message` is one line. */
 export interface Holding {
   readonly hasFailed: boolean;
   readonly message: string;
@@ -16,8 +19,8 @@ export interface Holding {
   readonly stuck?: 'away' | 'noHost' | 'retries' | undefined;
 }
 
-/** The reasons of a running VM whose update makes progress. */
-const AT_WORK: ReadonlySet<string> = new Set(['', 'Updating', SWITCHING]);
+/** The values of `status.reason` that a running VM has while its update makes progress. */
+const PROGRESS_REASONS: ReadonlySet<string> = new Set(['', 'Updating', SWITCHING]);
 
 function whyStuck(state: ClusterState, { assignment, status, revision, generation }: Vm): Holding['stuck'] {
   if (assignment === null) return 'noHost';
@@ -25,10 +28,11 @@ function whyStuck(state: ClusterState, { assignment, status, revision, generatio
   if (status.observedGeneration < generation) return undefined;
   if (status.phase === 'pending') return 'noHost';
   // It keeps running while its next build fails.
-  const cannotBuild = status.phase === 'running' && !AT_WORK.has(status.reason);
+  const cannotBuild = status.phase === 'running' && !PROGRESS_REASONS.has(status.reason);
   return revision?.state === 'pending' && (status.phase === 'failed' || cannotBuild) ? 'retries' : undefined;
 }
 
+/** Why a VM blocks the gate of the step that was applied at `index`, or undefined if it does not. */
 function ofVm(state: ClusterState, vm: Vm, index: number): Holding | undefined {
   const { name, revision, generation } = vm;
   const status = effectiveStatus(vm, state.host(vm.assignment?.hostId));
@@ -54,6 +58,7 @@ function ofVm(state: ClusterState, vm: Vm, index: number): Holding | undefined {
   return status.phase === 'running' && !stuck ? { hasFailed: false, message: `VM ${name} is being updated` } : waiting;
 }
 
+/** Why a set blocks the gate, or undefined if it does not. */
 function ofSet(state: ClusterState, set: VmSet, { revision }: Watched): Holding | undefined {
   const wanted = revision === undefined ? undefined : templateRevision(set, revision);
   if (wanted?.outcome === 'failed')
@@ -64,7 +69,7 @@ function ofSet(state: ClusterState, set: VmSet, { revision }: Watched): Holding 
   if (open === 0) return undefined;
   const down = [...places.filter(({ asWanted }) => !asWanted), ...excess];
   const causes = down.map(({ vm, taken }) => (vm ? whyStuck(state, vm) : taken || noRoom ? 'noHost' : undefined));
-  // A member that is on trial may still fail the commit.
+  // A member that is still trying the new build may yet fail the commit, so the set is not stuck.
   const stuck = causes.includes(undefined) ? undefined : causes[0];
   const why = stuck === undefined ? '' : `: ${whatSetWaitsFor(set, progress)}`;
   return { hasFailed: false, stuck, message: `set ${set.name} has ${open} VMs left to update${why}` };
@@ -80,8 +85,8 @@ function ofObject(state: ClusterState, watched: Watched, index: number): Holding
   return object.kind === 'vmset' ? ofSet(state, object, watched) : undefined;
 }
 
-/** The objects that are not ready, the failed ones first. Empty when the gate is passed. */
-export function holding(state: ClusterState, gate: Change['gate']): (Holding & Reference)[] {
+/** Returns the objects that block a gate, the failed ones first. Empty when the gate is passed. */
+export function gateBlockers(state: ClusterState, gate: Change['gate']): (Holding & Reference)[] {
   const all = (gate?.watched ?? []).flatMap((one) => {
     const found = ofObject(state, one, gate?.index ?? 0);
     return found === undefined ? [] : { ...found, kind: one.kind, name: one.name };

@@ -1,4 +1,4 @@
-/** What a follow needs to know about a VM or a set: whether it is well, and whether it has rolled back. */
+/** Tells a follow whether a guest is healthy, and whether it was rolled back. Here, a guest is a VM or a set. */
 
 import type { VmSet } from '../../model/set/vm-set.ts';
 import { isHalted, type Vm, type VmSpec } from '../../model/vm/vm.ts';
@@ -11,7 +11,7 @@ export function isGuest(object: Declarable | undefined): object is Vm | VmSet {
   return (object?.kind === 'vm' || object?.kind === 'vmset') && !isDeleting(object);
 }
 
-/** Whether a VM has a host that the leader does not hear. */
+/** Whether a VM is assigned to an unreachable host. */
 export function isAway(state: ClusterState, { assignment }: Vm): boolean {
   return assignment !== null && state.host(assignment.hostId)?.reachable !== true;
 }
@@ -21,7 +21,10 @@ export function vmsOf(state: ClusterState, guest: Vm | VmSet): Vm[] {
   return guest.kind === 'vm' ? [guest] : setProgress(state, guest).places.flatMap(({ vm }) => vm ?? []);
 }
 
-/** Whether a guest should run, and is not ready: it is sick, has no host, its host is away, or its set is incomplete. */
+/**
+ * Whether a guest should run but is not ready: it is unhealthy or has no host, its host is unreachable, or it is a set
+ * with unavailable members.
+ */
 export function isUnwell(state: ClusterState, object: Declarable | undefined): boolean {
   if (!isGuest(object) || object.power === 'stopped') return false;
   if (object.kind === 'vmset') return setProgress(state, object).unavailable > 0;
@@ -35,13 +38,15 @@ export function hasDrift(object: Declarable): boolean {
   return object.collection !== undefined && object.collection.digest !== settingsDigest(object);
 }
 
-/** The build that a guest has left by a rollback. `hasFailed`: n3x has rolled it back, and no user. */
+/**
+ * The build that a guest was rolled back from. `hasFailed` says that n3x rolled it back after a failure, not a user.
+ */
 export interface LeftBuild {
   readonly spec: VmSpec;
   readonly hasFailed: boolean;
 }
 
-/** Undefined unless the guest has an earlier build than its newest. */
+/** Returns the build that a guest was rolled back from, or undefined if it has its newest build. */
 export function leftBuild(guest: Vm | VmSet): LeftBuild | undefined {
   if (guest.kind === 'vmset') {
     const newest = guest.revisions.at(-1);

@@ -1,4 +1,4 @@
-/** Follows. */
+/** Registers the commands about follows with the state machine. */
 import { kind } from '../kind.ts';
 import { applyFollowBuilt } from './builds.ts';
 import { FOLLOW_COMMANDS } from './commands.ts';

@@ -1,6 +1,6 @@
 /**
- * What comes next for a commit on its way. The leader asks here, `apply` asks again, and users see the same reasons for
- * waiting.
+ * Decides what happens next in a follow's change, which is the deployment of one commit. The leader checks this before
+ * it proposes a command, and `apply` checks it again. Users see the same reasons for waiting.
  */
 import { firstFew } from '../../base/first-few.ts';
 import { shortCommit } from '../../model/follow/branch.ts';
@@ -16,7 +16,7 @@ import {
 } from '../../model/follow/follow.ts';
 import { windowText } from '../../model/follow/window.ts';
 import { isFinished, type Rollout } from '../../model/rollout/rollout.ts';
-import { isThrough } from '../../model/rollout/rollout-host.ts';
+import { isHostDone } from '../../model/rollout/rollout-host.ts';
 import { referenceText } from '../collection/members.ts';
 import { inForce } from '../in-force.ts';
 import { isWindowOpen } from '../rollout/followed.ts';
@@ -25,9 +25,9 @@ import { activeOf } from '../rollout/rollout.ts';
 import { nextTurn } from '../rollout/turns.ts';
 import type { ClusterState } from '../state/state.ts';
 import { awaitedBuilds } from './builds.ts';
-import { holding } from './gate.ts';
+import { gateBlockers } from './gate.ts';
 
-/** What a change can wait for. `rollout` is somebody else's rollout, and `hosts` its own. */
+/** What a change can wait for. `rollout` is an unrelated rollout, and `hosts` is the change's own rollout. */
 export type Awaited = 'resume' | 'key' | 'git' | 'rollout' | 'builds' | 'approval' | 'window' | 'hosts' | 'guests';
 
 /** The next move of a change. */
@@ -36,7 +36,10 @@ export type Next =
   /** The leader must request the plan of a rollout, or this apply. */
   | { readonly type: 'rollout' }
   | { readonly type: 'apply'; readonly step: FollowStep }
-  /** The state machine can do the others by itself. `replan`: the plan of its rollout is gone. `goOn`: a pause is over. */
+  /**
+   * The state machine makes these moves without a request. `replan`: the planned rollout is gone. `goOn`: a pause is
+   * over.
+   */
   | { readonly type: 'replan' | 'begin' | 'goOn' | 'hostsDone' | 'passed' | 'stepsDone' | 'returned' }
   | { readonly type: 'fail'; readonly message: string };
 
@@ -65,7 +68,9 @@ function namesIn(steps: readonly FollowStep[]): string[] {
   return steps.flatMap(({ items }) => items.map(referenceText));
 }
 
-/** What `steps` and the reboots of `hosts` must wait for. */
+/**
+ * Returns a wait for an approval or for the window, if `steps` or the reboots of `hosts` need one. Otherwise undefined.
+ */
 function permissionFor(follow: Changing, steps: readonly FollowStep[], hosts: readonly string[]): Next | undefined {
   const { name, settings, change } = follow;
   const commit = `commit ${shortCommit(change.commit)}`;
@@ -98,7 +103,7 @@ function hostFailure(state: ClusterState, rollout: Rollout): Next | undefined {
   return { type: 'fail', message: `host ${first.host} ${verb} in rollout ${rollout.name}: ${first.message}` };
 }
 
-/** What the builds of the guests of `steps` call for; undefined when all are there. */
+/** Returns a wait or a failure if guests of `steps` are not built yet, and otherwise undefined. */
 function nextOfBuilds(state: ClusterState, change: Change, steps: readonly FollowStep[]): Next | undefined {
   const awaited = awaitedBuilds(state, change, steps);
   const told = awaited.find(({ result }) => result === 'failed') ?? awaited.find(({ result }) => result === 'retrying');
@@ -109,15 +114,15 @@ function nextOfBuilds(state: ClusterState, change: Change, steps: readonly Follo
 }
 
 /** Why a reachable host repeats its build, in one line; undefined when none does. */
-function whoRetries(state: ClusterState, rollout: Rollout): string | undefined {
+function buildRetryText(state: ClusterState, rollout: Rollout): string | undefined {
   const one = hostsOf(state, rollout).find(({ retrying, hostId }) => retrying && state.host(hostId)?.reachable);
   return one && `host ${one.host} cannot build its system yet: ${one.message}`;
 }
 
-/** Whether a build that the change waits for has failed for a reason that may pass. */
+/** Whether a build that the change waits for has had a transient failure, and is being retried. */
 export function retriesBuilds(state: ClusterState, change: Change): boolean {
   const rollout = rolloutOf(state, change);
-  if (rollout !== undefined && whoRetries(state, rollout) !== undefined) return true;
+  if (rollout !== undefined && buildRetryText(state, rollout) !== undefined) return true;
   return awaitedBuilds(state, change, change.steps.slice(change.applied)).some(({ result }) => result === 'retrying');
 }
 
@@ -142,42 +147,45 @@ function nextPlanned(state: ClusterState, follow: Changing): Next {
   if (building.length > 0)
     return wait(
       'builds',
-      whoRetries(state, rollout) ?? `hosts are building: ${listed(building.map(({ host }) => host))}`,
+      buildRetryText(state, rollout) ?? `hosts are building: ${listed(building.map(({ host }) => host))}`,
     );
   const rebooting = hosts.filter(({ step, way }) => step === 'ready' && way === 'reboot').map(({ host }) => host);
   return guests ?? permissionFor(follow, change.steps, rebooting) ?? { type: 'begin' };
 }
 
-/** Why no host of a rollout takes its turn, although none is under way; undefined otherwise. */
-function whyHostsStand(state: ClusterState, change: Change): string | undefined {
+/**
+ * Why the change's rollout is stalled: no host is being updated, and none can start. Undefined if it is not stalled.
+ */
+function whyRolloutStalls(state: ClusterState, change: Change): string | undefined {
   const rollout = rolloutOf(state, change);
   if (rollout?.state !== 'running' || holdingUp(state, rollout).length > 0) return undefined;
   const turn = nextTurn(state, rollout, 0, { lost: [], soaking: new Set() });
   if (!('why' in turn)) return undefined;
   if (turn.held !== undefined) return turn.why;
-  const open = hostsOf(state, rollout).filter((one) => !isThrough(one));
+  const open = hostsOf(state, rollout).filter((one) => !isHostDone(one));
   const stand = open.length > 0 && open.every(({ retrying, hostId }) => retrying || !state.host(hostId)?.reachable);
-  return stand && inForce(state, UNATTENDED_SINCE) ? (whoRetries(state, rollout) ?? turn.why) : undefined;
+  return stand && inForce(state, UNATTENDED_SINCE) ? (buildRetryText(state, rollout) ?? turn.why) : undefined;
 }
 
 /**
- * Whether a new head of the branch can replace the commit of a follow. A commit that has begun must stand between two hosts
- * or steps for that, or at guests that cannot start, and wait for something that may take days.
+ * Whether a new head of the branch can replace the follow's current commit. A commit that has begun is replaceable only
+ * while it waits for something that may take days: between two hosts, between two steps, or for guests that cannot
+ * start.
  */
 export function isReplaceable(state: ClusterState, follow: Follow): boolean {
   if (!isChanging(follow) || follow.change.phase === 'planned') return true;
   const { change } = follow;
-  if (change.phase === 'hosts') return whyHostsStand(state, change) !== undefined;
+  if (change.phase === 'hosts') return whyRolloutStalls(state, change) !== undefined;
   if (change.phase !== 'steps') return false;
   if (change.gate !== undefined) {
-    const held = inForce(state, UNATTENDED_SINCE) ? holding(state, change.gate) : [];
+    const held = inForce(state, UNATTENDED_SINCE) ? gateBlockers(state, change.gate) : [];
     return held.length > 0 && held.every(({ stuck, hasFailed }) => stuck && !hasFailed);
   }
   const step = nextStepOf(change);
   return step !== undefined && (change.wasPaused === true || beforeStep(state, follow, step)?.type === 'wait');
 }
 
-/** What keeps a step from being applied on the way forwards. */
+/** Returns what keeps a forward step from being applied, or undefined if nothing does. */
 function beforeStep(state: ClusterState, follow: Changing, step: FollowStep): Next | undefined {
   return nextOfBuilds(state, follow.change, [step]) ?? permissionFor(follow, [step], []);
 }
@@ -189,7 +197,7 @@ function nextOfHosts(state: ClusterState, change: Change): Next {
   const failure = hostFailure(state, rollout);
   if (failure !== undefined) return failure;
   if (now === 'running') {
-    const why = whyHostsStand(state, change);
+    const why = whyRolloutStalls(state, change);
     return wait('hosts', why === undefined ? `rollout ${name} updates the hosts` : `rollout ${name} waits: ${why}`);
   }
   if (now === 'done') return { type: 'hostsDone' };
@@ -202,10 +210,10 @@ function nextOfHosts(state: ClusterState, change: Change): Next {
 function nextOfSteps(state: ClusterState, follow: Changing): Next {
   const { change } = follow;
   if (change.gate !== undefined) {
-    const all = holding(state, change.gate);
-    // If only what has failed goes back, each guest of the step needs its own verdict.
-    const isPicky = follow.settings.rollback === 'failed' && change.phase === 'steps';
-    const held = all.find(({ hasFailed, stuck }) => isPicky && !hasFailed && !stuck) ?? all[0];
+    const all = gateBlockers(state, change.gate);
+    // If only failed guests are rolled back, wait until each guest of the step has its own result.
+    const awaitsEachGuest = follow.settings.rollback === 'failed' && change.phase === 'steps';
+    const held = all.find(({ hasFailed, stuck }) => awaitsEachGuest && !hasFailed && !stuck) ?? all[0];
     if (held === undefined) return { type: 'passed' };
     return held.hasFailed ? { type: 'fail', message: held.message } : wait('guests', held.message);
   }

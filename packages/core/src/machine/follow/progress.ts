@@ -1,4 +1,7 @@
-/** The steps of the leader. `apply` decides each of them again by the state, whatever the leader believed. */
+/**
+ * Applies `followControl`, by which the leader drives a follow's deployment step by step, and the hosts' reports of
+ * their systems. Each step is checked again against the state, whatever the leader believed.
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { firstFew } from '../../base/first-few.ts';
 import { pinned, shortCommit } from '../../model/follow/branch.ts';
@@ -24,8 +27,8 @@ import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import { dueLags, lagsOf, withLags } from './behind.ts';
 import { changed, pastStep, withSplitStep } from './change.ts';
 import type { FollowCommand, FollowControl } from './commands.ts';
-import { aboutFollow, deployed, ended, replaced, returned } from './endings.ts';
-import { fail, takeHostsBack } from './failure.ts';
+import { aboutFollow, deployed, endChange, endReplaced, endRolledBack } from './endings.ts';
+import { fail, rollBackHosts } from './failure.ts';
 import { isReplaceable, nextOf, rolloutOf } from './next.ts';
 import { unwellIn } from './sparing.ts';
 
@@ -49,14 +52,17 @@ function changeOf(tx: Transaction, follow: Follow, { commit, subject }: NamedCom
   };
 }
 
-/** A new head replaces a commit that waits. */
+/**
+ * Handles a new head of the branch, which is planned or refused. It replaces a commit that is only waiting. Undefined
+ * if the follow cannot accept the head now.
+ */
 function withHead(tx: Transaction, follow: Follow, step: ControlOf<'refuse' | 'plan'>): Follow | undefined {
   const { commit, subject } = step;
   if (follow.paused || !isReplaceable(tx.state, follow) || follow.head === commit) return undefined;
-  const cleared = replaced(tx, follow, `the branch has moved on to ${shortCommit(commit)}`);
+  const cleared = endReplaced(tx, follow, `the branch has moved on to ${shortCommit(commit)}`);
   const behindSinceMs = inForce(tx.state, UNATTENDED_SINCE) ? (follow.behindSinceMs ?? tx.atMs) : undefined;
   const next = { ...cleared, head: commit, trouble: undefined, behindSinceMs };
-  if (step.type === 'refuse') return ended(tx, next, step);
+  if (step.type === 'refuse') return endChange(tx, next, step);
   tx.event(aboutFollow(follow), 'Planned', `commit ${shortCommit(commit)}: ${subject}`);
   for (const note of step.plan.notes ?? []) {
     const message = `commit ${shortCommit(commit)}, ${referenceText(note)}: ${note.message}`;
@@ -65,7 +71,10 @@ function withHead(tx: Transaction, follow: Follow, step: ControlOf<'refuse' | 'p
   return { ...next, change: changeOf(tx, follow, step, step.plan) };
 }
 
-/** Begins the part of a plan that is about what can catch up. Everything else keeps its drift. */
+/**
+ * Starts a change with only the part of a plan that concerns the hosts or the guest that can catch up. Manual changes
+ * to other objects are left alone.
+ */
 function catchUp(tx: Transaction, follow: Follow, { plan }: ControlOf<'catchUp'>): Follow | undefined {
   const due = dueLags(tx.state, follow, tx.atMs);
   const known = [follow.deployed, ...follow.outcomes].find((one) => one?.commit === follow.base);
@@ -88,7 +97,7 @@ function catchUp(tx: Transaction, follow: Follow, { plan }: ControlOf<'catchUp'>
   return { ...withLags(follow, lags), change: { ...changeOf(tx, follow, named, part), catchesUp: true } };
 }
 
-/** A step of a follow without a change. */
+/** Handles a step of the leader while no deployment is in progress. */
 function whileIdle(tx: Transaction, follow: Follow, step: FollowControl): Follow | undefined {
   if (step.type === 'catchUp') return catchUp(tx, follow, step);
   const lags = lagsOf(tx.state, follow);
@@ -101,6 +110,10 @@ function whileIdle(tx: Transaction, follow: Follow, step: FollowControl): Follow
   );
 }
 
+/**
+ * Records or clears a problem with fetching or evaluating the branch. Before command format 8, only the first message
+ * is kept.
+ */
 function withTrouble(tx: Transaction, follow: Follow, { message, commit }: ControlOf<'trouble'>): Follow | undefined {
   const { trouble } = follow;
   if (message === undefined) {
@@ -113,6 +126,7 @@ function withTrouble(tx: Transaction, follow: Follow, { message, commit }: Contr
   return { ...follow, trouble: { message, commit, changes, sinceMs: trouble?.sinceMs ?? tx.atMs } };
 }
 
+/** Begins a planned change. Undefined if the change would interrupt hosts or guests while the window is closed. */
 function begin(tx: Transaction, follow: Changing): Follow | undefined {
   const { commit, collections, steps } = follow.change;
   const rollout = rolloutOf(tx.state, follow.change);
@@ -147,9 +161,9 @@ function advance(tx: Transaction, follow: Changing): Follow | undefined {
     case 'passed':
       return changed(follow, { gate: undefined });
     case 'stepsDone':
-      return follow.change.phase === 'steps' ? deployed(tx, follow) : takeHostsBack(tx, follow);
+      return follow.change.phase === 'steps' ? deployed(tx, follow) : rollBackHosts(tx, follow);
     case 'returned':
-      return returned(tx, follow);
+      return endRolledBack(tx, follow);
     case 'fail':
       return fail(tx, follow, next.message);
     default:
@@ -157,7 +171,10 @@ function advance(tx: Transaction, follow: Changing): Follow | undefined {
   }
 }
 
-/** An earlier approval does not cover a deletion that its user has not seen. */
+/**
+ * Makes the next step wait for the window or for an approval, or splits it so that its guests restart one at a time. An
+ * earlier approval is withdrawn, because its user has not seen the new deletion.
+ */
 function waitFor(follow: Changing, { on }: ControlOf<'wait'>): Follow | undefined {
   const { phase, steps, applied, approved } = follow.change;
   if (on === 'turns') return withSplitStep(follow);
@@ -169,8 +186,8 @@ function waitFor(follow: Changing, { on }: ControlOf<'wait'>): Follow | undefine
   });
 }
 
-/** The follow after a step; undefined if the step does not fit. */
-function after(tx: Transaction, follow: Follow, step: FollowControl): Follow | undefined {
+/** Returns the follow after a step of the leader, or undefined if the step does not apply in this state. */
+function applyControlStep(tx: Transaction, follow: Follow, step: FollowControl): Follow | undefined {
   if (step.type === 'refuse' || step.type === 'plan') return withHead(tx, follow, step);
   if (step.type === 'trouble') return withTrouble(tx, follow, step);
   if (!isChanging(follow)) return whileIdle(tx, follow, step);
@@ -196,7 +213,7 @@ function after(tx: Transaction, follow: Follow, step: FollowControl): Follow | u
 /** `followControl`. */
 export function applyFollowControl(tx: Transaction, { name, seen, step }: FollowCommand<'followControl'>): Verdict {
   const follow = tx.state.table('follow').get(name);
-  const next = follow?.modifiedIndex === seen ? after(tx, follow, step) : undefined;
+  const next = follow?.modifiedIndex === seen ? applyControlStep(tx, follow, step) : undefined;
   if (next === undefined) return movedOn(name);
   tx.put(next);
   return done();

@@ -1,6 +1,7 @@
 /**
- * A follow requests rollouts and applies as any client does, with its key. The entry that carries out such a request also
- * moves the follow on, so each request takes effect once. It checks the real effects against the window and the approval.
+ * Applies the requests of a follow. A follow requests rollouts and applies like any client, with its API key. The log
+ * entry that carries out a request also advances the follow, so each request takes effect once. The request's real
+ * effects are checked against the window and the approval.
  */
 import { ERROR_CODES } from '../../base/errors.ts';
 import {
@@ -25,14 +26,14 @@ import { nextOf } from './next.ts';
 import { movedOn } from './progress.ts';
 import { isSpared } from './sparing.ts';
 
-/** An item of the request, with what was true before it. */
-interface Tried extends Effects {
+/** An item of the request, with its effects and its object as it was before. */
+interface ItemEffects extends Effects {
   readonly item: Item;
   readonly before: Declarable | undefined;
 }
 
-/** Why an object must not go back; undefined when it may. */
-function whyStays({ item, before, deletes, isRebuilt }: Tried): string | undefined {
+/** Why an object must not be rolled back, or undefined if it may be. */
+function whyNoRollback({ item, before, deletes, isRebuilt }: ItemEffects): string | undefined {
   const stays = `${item.kind} ${item.name} stays as it is, because`;
   if (deletes) return `${stays} a rollback would delete data`;
   // The new programs may have converted its data.
@@ -40,12 +41,21 @@ function whyStays({ item, before, deletes, isRebuilt }: Tried): string | undefin
   return keeps ? `${stays} its onFailure is keep` : undefined;
 }
 
-function heldBack(tx: Transaction, follow: Changing, step: FollowStep, tried: readonly Tried[]): Verdict | undefined {
+/**
+ * Returns the refusal of a step that must not be applied now: an unsafe rollback, several restarts at once, a missing
+ * approval or a closed window.
+ */
+function stepRefusal(
+  tx: Transaction,
+  follow: Changing,
+  step: FollowStep,
+  tried: readonly ItemEffects[],
+): Verdict | undefined {
   const { approved, phase } = follow.change;
   const isBack = phase === 'stepsBack';
-  const [stays] = isBack ? tried.flatMap((one) => whyStays(one) ?? []) : [];
+  const [stays] = isBack ? tried.flatMap((one) => whyNoRollback(one) ?? []) : [];
   if (stays !== undefined) return no(ERROR_CODES.refused, stays);
-  // The way back stops all new guests together.
+  // A rollback may stop all new guests at once.
   const restarted = tried.filter(({ interrupts, isRebuilt }) => interrupts && (isRebuilt || !isBack));
   if (restarted.length > 1 && step.items.length > 1)
     return no(ERROR_CODES.conflict, 'the step restarts several guests', { waitsFor: 'turns' });
@@ -56,25 +66,31 @@ function heldBack(tx: Transaction, follow: Changing, step: FollowStep, tried: re
 }
 
 /** The declaration that brings an object back to this state. A VM's volumes keep settings that it does not name. */
-function textOf(object: Declarable, more: object = {}): string {
+function declarationJson(object: Declarable, more: object = {}): string {
   const settings = object.kind === 'vm' ? vmVolumes(object).map(({ name, protection = {} }) => [name, protection]) : [];
   const volumes = settings.length === 0 ? {} : { volumes: Object.fromEntries(settings) };
   return JSON.stringify(inOrder({ ...declarationOf(object), ...volumes, ...more }));
 }
 
-/** The way back deletes nothing: it stops a new guest, and leaves other new objects. */
-function undoOf(tx: Transaction, { item, before }: Tried): FollowItem[] {
+/**
+ * Returns the items that roll back an applied item. A rollback deletes nothing: it stops a new guest, and leaves other
+ * new objects in place.
+ */
+function undoOf(tx: Transaction, { item, before }: ItemEffects): FollowItem[] {
   const { kind, name } = item;
   const undo = (text: string, action: FollowItem['action']) => [{ kind, name, action, fields: [], text }];
   if (removes(item) || item.steps.length + (item.volumes?.length ?? 0) === 0) return [];
-  if (before !== undefined) return undo(textOf(before), 'change');
+  if (before !== undefined) return undo(declarationJson(before), 'change');
   const created = findDeclarable(tx.state, item);
   const runs = created !== undefined && 'uid' in created && created.power !== 'stopped';
-  return runs ? undo(textOf(created, { power: 'stopped' }), 'create') : [];
+  return runs ? undo(declarationJson(created, { power: 'stopped' }), 'create') : [];
 }
 
-/** On the way back, a guest may already be rolling back by itself, so every guest counts. */
-function watchedOf({ state }: Transaction, { item, changesGuests }: Tried, isBack: boolean): Watched[] {
+/**
+ * Returns the item's object if the follow must wait for it after this step. During a rollback that is every guest,
+ * because a guest may already be rolling back by itself.
+ */
+function watchedOf({ state }: Transaction, { item, changesGuests }: ItemEffects, isBack: boolean): Watched[] {
   const { kind, name } = item;
   if (removes(item)) return [{ kind, name, isDeleted: true }];
   // A set can also fail with a template that needs no build, and then rolls back by itself.
@@ -93,7 +109,7 @@ function applyStep(
   const { state } = tx;
   const tried = command.items.map((item) => ({ item, before: findDeclarable(state, item), ...effectsOf(state, item) }));
   const spared = tried.filter(({ item, before }) => isSpared(state, follow, before, removes(item)));
-  const verdict = heldBack(tx, follow, step, tried) ?? work();
+  const verdict = stepRefusal(tx, follow, step, tried) ?? work();
   if (!verdict.ok) return verdict;
   const items = tried.flatMap((one) => undoOf(tx, one));
   const undo = items.length === 0 ? [] : [{ collection: step.collection, items, interrupts: false, deletes: false }];
@@ -109,7 +125,10 @@ function applyStep(
   return done();
 }
 
-/** Applies a request of a follow with `work`, if it is the one that the follow needs now. */
+/**
+ * Runs `work`, which applies a request of a follow, and advances the follow. Refuses unless this is the request that
+ * the follow needs now.
+ */
 export function applyFollowed(
   tx: Transaction,
   { name, seen }: NonNullable<Stamp['follow']>,

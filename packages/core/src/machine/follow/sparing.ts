@@ -1,4 +1,7 @@
-/** A guest that is unwell before its step says nothing about a commit. It gets its declaration, and the commit goes on. */
+/**
+ * Decides which guests a follow spares, that is, does not wait for. A guest that was unhealthy before its step is no
+ * evidence against a commit. It gets its new declaration, and the deployment continues.
+ */
 import { type Change, type Changing, type FollowStep, isAmong, UNATTENDED_SINCE } from '../../model/follow/follow.ts';
 import { hasNewSystem } from '../../model/rollout/rollout-host.ts';
 import type { Vm } from '../../model/vm/vm.ts';
@@ -17,14 +20,17 @@ export function unwellIn(state: ClusterState, steps: readonly FollowStep[]): Cha
   return unwell.length === 0 ? undefined : unwell.map(({ kind, name }) => ({ kind, name }));
 }
 
-/** Whether a VM is down on a system of this change. */
+/**
+ * Whether a VM is unavailable on a reachable host that has the new system of this change, so that the commit may be the
+ * cause.
+ */
 function mayBeHarmed(state: ClusterState, change: Change, vm: Vm): boolean {
   const rollout = rolloutOf(state, change);
   const host = rollout && vm.assignment && hostOf(state, rollout, vm.assignment.hostId);
   return !!host && hasNewSystem(host) && !isAway(state, vm) && !isAvailable(state, vm);
 }
 
-/** Whether a step does not wait for an object, which is still as it was before that step. */
+/** Whether a step skips waiting for an object. `before` is the object as it was before the step. */
 export function isSpared(
   state: ClusterState,
   { change, strays }: Changing,
@@ -35,10 +41,10 @@ export function isSpared(
   const vms = vmsOf(state, before);
   const hasAwayHost = vms.some((vm) => isAway(state, vm));
   if (isRemoved) return hasAwayHost;
-  // On the way back, a guest is unwell because of the commit.
+  // During a rollback, an unhealthy guest is not excused, because the commit is the cause.
   if (change.phase === 'stepsBack') return hasAwayHost || isAmong(change.spared, before);
   if (!isUnwell(state, before)) return false;
-  // A commit that was replaced has left it without a host, so this one must prove that it is the fix.
+  // An earlier, replaced commit has left the guest without a host, so the current commit must prove that it fixes that.
   if (isAmong(strays, before) && vms.some(({ assignment }) => assignment === null)) return false;
   return isAmong(change.unwell, before) || !vms.some((vm) => mayBeHarmed(state, change, vm));
 }

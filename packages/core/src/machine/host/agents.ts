@@ -2,7 +2,7 @@
 import type { Host } from '../../model/host/host.ts';
 import { memo } from '../state/memo.ts';
 
-/** Their ids. */
+/** Returns the ids of all agents. */
 export const agentsOf = memo((state) =>
   [...state.hosts()].filter(({ settings }) => settings.role === 'agent').map(({ id }) => id),
 );

@@ -39,7 +39,7 @@ export const HOST_COMMANDS = [
     tokenId: z.string().max(64),
     secretHash: z.string().max(128),
     peerId,
-    /** The key under which a recovered cluster knows this host. It has signed the way to `peerId`. */
+    /** The key under which a recovered cluster knows this host. That key has signed the change to `peerId`. */
     formerPeerId: since(4, 'refuse', peerId.optional()),
     uid,
     name: nameSchema,
@@ -73,9 +73,10 @@ export const HOST_COMMANDS = [
     cause: since(6, 'omit', restartCauseSchema.optional()),
   }),
   /**
-   * The restart lease that was promised at `index` is over. `back`: the host has armed its fencing watchdog for a
-   * normal lease, or has nothing fenced. `overdue`: a leader has seen it expire, which is final whoever leads.
-   * `off`: the host goes down, and all its guests have ended.
+   * Ends the restart lease that was granted at `index`. The `cause` is one of:
+   * - `back`: the host has armed its fencing watchdog for a normal lease, or has no fenced VMs.
+   * - `overdue`: a leader has seen the lease expire, which stays final under later leaders.
+   * - `off`: the host is shutting down, and all its guests have stopped.
    */
   z.strictObject({
     type: z.literal('hostRestartOver'),
@@ -125,7 +126,7 @@ export const HOST_COMMANDS = [
     type: z.literal('hostRemove'),
     name: nameSchema,
     force: z.boolean(),
-    /** Also revokes everything that it may have seen. It may have left already. */
+    /** Also revokes everything that the host may have seen. The host may have left the cluster already. */
     compromised: since(4, 'refuse', z.literal(true).optional()),
   }),
   /** Replaces the power method of a host. Null deletes it. */
@@ -134,7 +135,7 @@ export const HOST_COMMANDS = [
   z.strictObject({ type: z.literal('hostRekeyAsk'), name: nameSchema }),
   /** A host has replaced its peer key. The leader takes this only from a connection with the new key. */
   z.strictObject({ type: z.literal('hostRekey'), hostId, from: peerId, to: peerId }),
-  /** The leader has compared the states at `index`. It lists only the hosts about which it has news. */
+  /** The leader has compared the hosts' states at `index`. It lists only the hosts whose result has changed. */
   z.strictObject({
     type: z.literal('hostStatesCompared'),
     index: z.int(),
@@ -146,7 +147,7 @@ export const HOST_COMMANDS = [
   z.strictObject({ type: z.literal('hostResync'), name: nameSchema, from: nameSchema.optional() }),
   /** A host has stored the fresh state that was asked for at `index`. */
   z.strictObject({ type: z.literal('hostResynced'), hostId, index: z.int() }),
-  /** A command of the host keeps being refused. Without `refusal`, that is over. */
+  /** Reports that a command of the host keeps being refused. Without `refusal`, the problem has ended. */
   z.strictObject({ type: z.literal('hostRefusal'), hostId, refusal: refusalSchema.optional() }),
   /** The membership controller has removed a leaving host from the Raft group. */
   z.strictObject({ type: z.literal('hostRemoved'), hostId }),

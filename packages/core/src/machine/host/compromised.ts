@@ -1,4 +1,4 @@
-/** Former hosts, and what a compromised one takes with it. */
+/** Records former hosts, and revokes the credentials that a compromised host may have seen. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { FORMER_HOSTS_MAX, type FormerHost } from '../../model/cluster/cluster.ts';
 import { principalOf } from '../../model/user/user.ts';
@@ -13,7 +13,7 @@ import { done, no, unchanged, type Verdict } from '../verdict.ts';
 /** Maximum number of revoked keys that a result names. */
 const NAMED = 32;
 
-/** Records a former host. Returns false if that is no news. */
+/** Records a former host. Returns false if the record already says this. */
 export function rememberHost(
   tx: Transaction,
   { id, name, peerId }: Omit<FormerHost, 'compromised'>,
@@ -37,7 +37,7 @@ export function bannedKey(tx: Pick<Transaction, 'state'>, peerId: string): Verdi
   return no(ERROR_CODES.refused, message, { name });
 }
 
-function unbuilt<T extends { built?: unknown; runner?: unknown }>({
+function withoutBuild<T extends { built?: unknown; runner?: unknown }>({
   built: _built,
   runner: _runner,
   ...rest
@@ -45,19 +45,25 @@ function unbuilt<T extends { built?: unknown; runner?: unknown }>({
   return rest;
 }
 
-/** The next host of a VM would run the builds that this host has reported. It must build from the spec instead. */
+/**
+ * Removes the builds that the compromised host has reported for a VM. The VM's next host would otherwise run them, and
+ * must build from the spec instead.
+ */
 function forgetBuilds(tx: Transaction, vm: Vm): void {
   const { status, revision, revisions } = vm;
   const next: Vm = {
     ...vm,
-    status: unbuilt(status),
-    ...(revision === undefined ? {} : { revision: unbuilt(revision) }),
-    ...(revisions === undefined ? {} : { revisions: revisions.map(unbuilt) }),
+    status: withoutBuild(status),
+    ...(revision === undefined ? {} : { revision: withoutBuild(revision) }),
+    ...(revisions === undefined ? {} : { revisions: revisions.map(withoutBuild) }),
   };
   if (!same(vm, next)) tx.put(next);
 }
 
-/** Bans the key of a host, and revokes the keys that it has seen and all unused join tokens. It does that only once. */
+/**
+ * Bans the peer key of a host, and revokes the API keys that it has seen and all unused join tokens. Repeating it
+ * changes nothing.
+ */
 export function distrust(tx: Transaction, host: Omit<FormerHost, 'compromised'>): Verdict {
   const { state } = tx;
   const { id: hostId, name } = host;
@@ -88,7 +94,7 @@ export function distrust(tx: Transaction, host: Omit<FormerHost, 'compromised'>)
     tx.event({ kind: 'token', name: token.id }, 'TokenRevoked', `revoked: ${why}`);
   }
   for (const vm of vms) forgetBuilds(tx, vm);
-  // A former member lost its secrets when it went, and its name may belong to another host now.
+  // A former member's secrets were dealt with when it left, and its name may belong to another host now.
   const member = state.host(hostId);
   if (member !== undefined) exposeSecrets(tx, member);
   const message = `its key is banned; revoked keys: ${keys.length}, revoked join tokens: ${tokens.length}`;

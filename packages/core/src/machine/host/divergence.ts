@@ -1,4 +1,7 @@
-/** Records which hosts have another state than the others, and the requests that give them a fresh one. */
+/**
+ * Records the hosts whose replicated state differs from that of the others (a divergence), and the requests to give
+ * them a fresh copy (a resync). The witnesses of a divergence are the servers that had the majority's state.
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host/host.ts';
 import { aboutHost } from '../about.ts';
@@ -18,7 +21,7 @@ export function isServer(host: Host): boolean {
   return isCompared(host) && host.settings.role !== 'agent';
 }
 
-/** Whether a majority had another state than this host. */
+/** Whether a majority agreed on a state that differs from this host's. */
 export function isOutvoted(host: Host | undefined): boolean {
   return (host?.divergence?.witnessIds.length ?? 0) > 0;
 }
@@ -38,12 +41,16 @@ function canSend(host: Host | undefined): host is Host {
   return host !== undefined && isServer(host) && host.reachable && host.divergence?.resync === undefined;
 }
 
+/** Returns the witnesses of a host's divergence that can send it their state now. */
 function usableWitnesses(state: ClusterState, { divergence }: Host): Host[] {
   const witnesses = (divergence?.witnessIds ?? []).map((id) => state.host(id));
   return witnesses.filter(canSend).filter((witness) => witness.divergence === undefined);
 }
 
-/** The hosts that may send this one a fresh state now, the preferred one first. Empty unless a user has asked for that. */
+/**
+ * Returns the ids of the hosts that may send `host` a fresh state now, the preferred source first. Empty unless a user
+ * has asked for a resync.
+ */
 export function resyncSources(state: ClusterState, host: Host | undefined): number[] {
   if (host?.divergence?.resync === undefined) return [];
   const { fromId } = host.divergence.resync;
@@ -75,6 +82,7 @@ export function applyHostStatesCompared(tx: Transaction, command: HostCommand<'h
   return changed ? done() : unchanged();
 }
 
+/** Why `host` cannot take its state from `from`, or from the majority if `from` is undefined. Undefined if it can. */
 function sourceProblem(state: ClusterState, host: Host, from: Host | undefined): string | undefined {
   const witnesses = usableWitnesses(state, host);
   if (from === undefined) {
@@ -92,14 +100,19 @@ function sourceProblem(state: ClusterState, host: Host, from: Host | undefined):
   return `${from.name} is not known to have the state of the majority: name no source`;
 }
 
-/** In a large cluster, an agent can get a state only from the server that it follows. */
+/**
+ * Why an agent must wait until a diverged server has been resynced. In a large cluster, an agent can get a state only
+ * from the server that it follows.
+ */
 function orderProblem(state: ClusterState, host: Host): string | undefined {
   if (isServer(host)) return undefined;
   const server = [...state.hosts()].find((one) => isServer(one) && one.reachable && isOutvoted(one));
   return server && `the server ${server.name} differs too: first run \`n3xctl host resync ${server.name}\``;
 }
 
-/** `hostResync`. The request stays until the host has followed it, so the host may be away. */
+/**
+ * Applies `hostResync`. The request is stored until the host has carried it out, so the host may be unreachable now.
+ */
 export function applyHostResync(tx: Transaction, { name, from }: HostCommand<'hostResync'>): Verdict {
   const unknown = (missing: string): Verdict => notFound('host', missing, '`n3xctl host list` shows all hosts');
   const host = tx.state.hostByName(name);

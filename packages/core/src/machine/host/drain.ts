@@ -16,7 +16,7 @@ import type { HostCommand } from './commands.ts';
 
 const HINT = '`n3xctl host list` shows those that do';
 
-function vms(count: number): string {
+function vmCountText(count: number): string {
   return count === 1 ? '1 VM' : `${count} VMs`;
 }
 
@@ -58,22 +58,25 @@ export function applyHostDrain(tx: Transaction, command: HostCommand<'hostDrain'
     ...(isOff === undefined ? {} : { isOff }),
   };
   tx.put({ ...host, drain, cordonedSinceMs: host.cordonedSinceMs ?? tx.atMs, generation: host.generation + 1 });
-  // An evacuation does not wait for a live migration, unless that must not become a cold one.
+  // An evacuation does not wait for a live migration, unless that migration may not fall back to an offline one.
   const isSlow = (vm: Vm): boolean => mode === 'evacuate' && moveOf(vm)?.live !== undefined && !moveOf(vm)?.live?.only;
   for (const vm of [...tx.state.vmsOnHost(host.id)].filter(isSlow).sort((a, b) => (a.name < b.name ? -1 : 1))) {
     giveUp(tx, vm, 'its host is evacuated, so it migrates offline');
   }
   const what =
     mode === 'drain'
-      ? `${vms(onHost)} to be moved off, ${parallel} at a time`
-      : `${vms(onHost)} to be moved off at once`;
+      ? `${vmCountText(onHost)} to be moved off, ${parallel} at a time`
+      : `${vmCountText(onHost)} to be moved off at once`;
   const reason = mode === 'drain' ? 'Draining' : 'Evacuating';
   tx.event(aboutHost(host), reason, `takes no more VMs; ${what}`, mode === 'drain' ? 'info' : 'warning');
   return done({ ...values, index: drain.index });
 }
 
-/** Cancels moves that a drain started, for VMs that still run on the host. VMs that are already stopping go on. */
-export function stopEmptying(tx: Transaction, host: Host, reason: string): void {
+/**
+ * Cancels the moves that a drain started, for VMs that still run on the host. The moves of VMs that are already
+ * stopping continue.
+ */
+export function cancelDrainMoves(tx: Transaction, host: Host, reason: string): void {
   for (const vm of [...tx.state.vmsOnHost(host.id)].sort((a, b) => (a.name < b.name ? -1 : 1))) {
     const move = moveOf(vm);
     if (move === undefined || isLeaving(vm) || (move.cause !== 'drain' && move.cause !== 'evacuate')) continue;
@@ -87,10 +90,10 @@ export function applyHostUndrain(tx: Transaction, command: HostCommand<'hostUndr
   if (host === undefined) return notFound('host', command.name, HINT);
   const { drain, cordonedSinceMs, ...rest } = host;
   if (drain === undefined && cordonedSinceMs === undefined) return unchanged({ hostId: host.id });
-  stopEmptying(tx, host, `the drain of ${host.name} was ended`);
+  cancelDrainMoves(tx, host, `the drain of ${host.name} was ended`);
   tx.put({ ...rest, generation: host.generation + 1 });
   const left = vmsToDrain(tx.state, host).length;
-  const why = drain === undefined ? 'was cordoned' : `was drained with ${vms(left)} left`;
+  const why = drain === undefined ? 'was cordoned' : `was drained with ${vmCountText(left)} left`;
   tx.event(aboutHost(host), 'Undrained', `${why}; takes VMs again`);
   return done({ hostId: host.id });
 }
@@ -105,7 +108,7 @@ export function applyHostDrainNote(tx: Transaction, command: HostCommand<'hostDr
   if (before === undefined || before.index !== index || !isDraining(before)) return unchanged();
   const left = vmsToDrain(tx.state, host).length;
   if (outcome === 'drained' && left > 0) {
-    return no(ERROR_CODES.conflict, `host ${host.name} is not empty: ${vms(left)} left`, { name: host.name });
+    return no(ERROR_CODES.conflict, `host ${host.name} is not empty: ${vmCountText(left)} left`, { name: host.name });
   }
   const [unstarted] = outcome === 'drained' ? unstartedFrom(tx.state, hostId) : [];
   if (unstarted !== undefined) {
@@ -117,7 +120,7 @@ export function applyHostDrainNote(tx: Transaction, command: HostCommand<'hostDr
   const { outcome: _outcome, message: _message, left: _left, ...rest } = before;
   const waits = message === '' ? {} : { message };
   const drain: Drain = { ...rest, ...(outcome === undefined ? waits : { outcome, message, left }) };
-  if (outcome === 'expired') stopEmptying(tx, host, `the deadline of the drain of ${host.name} passed`);
+  if (outcome === 'expired') cancelDrainMoves(tx, host, `the deadline of the drain of ${host.name} passed`);
   tx.put({ ...host, drain });
   switch (outcome) {
     case undefined:

@@ -1,4 +1,6 @@
-/** Records how the loss of a host compares with its forecast. */
+/**
+ * Emits events that compare the real loss of a host with its forecast, which predicted what would happen to its VMs.
+ */
 import type { Transaction } from '../state/transaction.ts';
 import { done, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';

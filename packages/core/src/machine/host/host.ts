@@ -1,4 +1,4 @@
-/** Hosts: joining, reports, reachability and settings. */
+/** Applies the commands about hosts: joins, reports, reachability and settings. */
 
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
@@ -10,7 +10,7 @@ import { LABELS_MAX, type Labels } from '../../model/names.ts';
 import { poolFailure, poolHealth } from '../../model/volume/pool.ts';
 import { setAsideText } from '../../model/volume/set-aside-text.ts';
 import { aboutHost } from '../about.ts';
-import { reads } from '../format-range.ts';
+import { supportsFormat } from '../format-range.ts';
 import type { Entry } from '../kind.ts';
 import { finishInstall } from '../netboot/install.ts';
 import { keepCordon } from '../rollout/cordon.ts';
@@ -20,8 +20,8 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';
 import { bannedKey } from './compromised.ts';
-import { stopEmptying } from './drain.ts';
-import { mayVote } from './leave.ts';
+import { cancelDrainMoves } from './drain.ts';
+import { otherPossibleVoters } from './leave.ts';
 
 /** Compares two hashes in constant time, so that the time taken reveals nothing about the secret. */
 function equalHashes(a: string, b: string): boolean {
@@ -75,7 +75,7 @@ function memberRefusal({ name, membership }: Host): Verdict | undefined {
     return no(ERROR_CODES.refused, `host ${name} is leaving: join again once it has left`, { name });
   }
   if (membership !== 'voter') return undefined;
-  // It asks because it knows no cluster. So it has forgotten how it voted, and could vote twice in the same term.
+  // A voter that asks to join has lost its data. It has forgotten how it voted, and could vote twice in the same term.
   return no(
     ERROR_CODES.refused,
     `host ${name} votes in this cluster and has lost its data: remove it with \`n3xctl host remove ${name}\` first, then join it as a new host`,
@@ -130,7 +130,7 @@ export function joinRefusal(
     );
   }
   const [low, high] = command.facts.commandFormats;
-  if (!reads([low, high], cluster.commandFormat)) {
+  if (!supportsFormat([low, high], cluster.commandFormat)) {
     return no(
       ERROR_CODES.version,
       `the cluster uses command format ${cluster.commandFormat}, but the host supports ${low} to ${high}: install the same n3x version on it`,
@@ -187,12 +187,12 @@ export function applyHostReport(tx: Transaction, command: HostCommand<'hostRepor
   const host = tx.state.host(command.hostId);
   if (host === undefined) return unknownId(command.hostId);
   const settings = { ...command.settings, role: host.settings.role };
-  const asked = same(host.settings, settings) && same(host.addresses, command.addresses);
-  if (asked && same(host.facts, command.facts)) return unchanged();
+  const hasSameConfig = same(host.settings, settings) && same(host.addresses, command.addresses);
+  if (hasSameConfig && same(host.facts, command.facts)) return unchanged();
   const upgraded = host.facts !== undefined && host.facts.n3xVersion !== command.facts.n3xVersion;
   tx.put({
     ...host,
-    generation: asked ? host.generation : host.generation + 1,
+    generation: hasSameConfig ? host.generation : host.generation + 1,
     addresses: command.addresses,
     settings,
     facts: command.facts,
@@ -222,10 +222,11 @@ export function applyHostReport(tx: Transaction, command: HostCommand<'hostRepor
     tx.event(aboutHost(host), 'PoolFailed', `cannot use its pool ${name}: ${failure.message}`, 'warning');
   }
   if (upgraded) tx.event(aboutHost(host), 'VersionChanged', `${host.facts?.n3xVersion} to ${command.facts.n3xVersion}`);
-  if (!asked) tx.event(aboutHost(host), 'ConfigurationChanged', 'reported changed settings or addresses');
+  if (!hasSameConfig) tx.event(aboutHost(host), 'ConfigurationChanged', 'reported changed settings or addresses');
   return done();
 }
 
+/** Emits an error event if the fencing watchdog froze a VM so late that the VM may have run on two hosts at once. */
 function noteLateFreeze(tx: Transaction, host: Host, { lateFreeze }: HostFacts): void {
   if (lateFreeze === undefined || same(lateFreeze, host.facts?.lateFreeze)) return;
   const { vm, lateMs } = lateFreeze;
@@ -235,6 +236,7 @@ function noteLateFreeze(tx: Transaction, host: Host, { lateFreeze }: HostFacts):
   tx.event(aboutHost(host), 'LeaseOutlived', `${late}: check its data, and this host's memory and disk`, 'error');
 }
 
+/** Emits a warning event for the data that the host has newly set aside. */
 function noteSetAside(tx: Transaction, host: Host, names: readonly string[]): void {
   const known = host.facts?.setAside ?? [];
   // Older names move up into a full list when others are deleted.
@@ -251,10 +253,10 @@ export function applyHostReachable(tx: Transaction, command: HostCommand<'hostRe
   const trouble = reachable ? undefined : command.trouble;
   const inOutage = reachable ? undefined : command.inOutage;
   const { trouble: before, inOutage: wasInOutage, ...rest } = host;
-  const absence = { ...(trouble && { trouble }), ...(inOutage && { inOutage }) };
+  const outageFields = { ...(trouble && { trouble }), ...(inOutage && { inOutage }) };
   if (host.reachable === reachable && before === trouble) {
     if (inOutage === wasInOutage) return unchanged();
-    tx.put({ ...rest, ...absence });
+    tx.put({ ...rest, ...outageFields });
     return done();
   }
   if (rest.drain?.isOff === true) {
@@ -262,7 +264,7 @@ export function applyHostReachable(tx: Transaction, command: HostCommand<'hostRe
     rest.drain = drain;
   }
   const reachableSinceMs = host.reachable === reachable ? host.reachableSinceMs : tx.atMs;
-  tx.put({ ...rest, reachable, reachableSinceMs, ...absence });
+  tx.put({ ...rest, reachable, reachableSinceMs, ...outageFields });
   if (reachable)
     tx.event(aboutHost(host), 'HostBack', before === undefined ? 'is reachable again' : 'keeps up with the log again');
   else if (trouble !== undefined) tx.event(aboutHost(host), 'HostBehind', TROUBLE_TEXT[trouble], 'warning');
@@ -277,7 +279,7 @@ export function applyHostSet(tx: Transaction, command: HostCommand<'hostSet'>): 
   if (host === undefined) return notFound('host', command.name, '`n3xctl host list` shows those that do');
   const role = command.role ?? host.settings.role;
   const votes = host.membership !== 'leaving' && host.settings.role !== 'agent';
-  if (votes && role === 'agent' && mayVote(tx, host).length === 0) {
+  if (votes && role === 'agent' && otherPossibleVoters(tx, host).length === 0) {
     return no(
       ERROR_CODES.refused,
       `host ${host.name} is the last server: join another, or give an agent the role auto, before this host becomes an agent`,
@@ -309,7 +311,7 @@ export function applyHostSet(tx: Transaction, command: HostCommand<'hostSet'>): 
   if (!isKept && same(host.settings, next.settings) && same(host.ownLabels ?? {}, own) && isCordonedAsBefore) {
     return unchanged({ hostId: host.id });
   }
-  if (!cordoned) stopEmptying(tx, host, `host ${host.name} was uncordoned`);
+  if (!cordoned) cancelDrainMoves(tx, host, `host ${host.name} was uncordoned`);
   tx.put({ ...next, generation: host.generation + 1 });
   if (role !== host.settings.role) tx.event(aboutHost(host), 'RoleChanged', `${host.settings.role} to ${role}`);
   if (!same(hostLabels(host), hostLabels(next)))

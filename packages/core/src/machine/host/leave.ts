@@ -9,7 +9,7 @@ import { aboutHost } from '../about.ts';
 import { restoreAdvice } from '../backup/record.ts';
 import { inForce } from '../in-force.ts';
 import { finishMirroredDeletions, isMirroredElsewhere } from '../mirror/take-over.ts';
-import { giveUpMovesTo } from '../move/moving.ts';
+import { cancelMovesTo } from '../move/moving.ts';
 import { exposeSecrets, lastReaderRefusal } from '../secret/wraps.ts';
 import { heldOnlyBy } from '../snapshot/keeping.ts';
 import { newestReplica } from '../snapshot/replicas.ts';
@@ -29,7 +29,7 @@ const KEPT = 64;
 /**
  * Hosts other than `host` that may vote: servers and hosts with the role auto that are in the group and not leaving.
  */
-export function mayVote(tx: Transaction, host: Host): Host[] {
+export function otherPossibleVoters(tx: Transaction, host: Host): Host[] {
   return [...tx.state.hosts()].filter(
     ({ id, settings, membership }) =>
       id !== host.id && settings.role !== 'agent' && membership !== 'leaving' && membership !== 'lost',
@@ -48,7 +48,7 @@ function departureRefusal(tx: Transaction, host: Host): Verdict | undefined {
       name,
     });
   }
-  const left = mayVote(tx, host);
+  const left = otherPossibleVoters(tx, host);
   if (left.length === 0) {
     return no(
       ERROR_CODES.refused,
@@ -196,7 +196,10 @@ function fateText(tx: Transaction, host: Host): string {
   return parts.join('; ');
 }
 
-/** Abandons a VM after its host was removed. The record stays, but the VM starts nowhere until a user starts it. */
+/**
+ * Unassigns a VM whose host was removed, and marks it as lost. The record stays, but the VM starts nowhere until a user
+ * starts it.
+ */
 function abandon(tx: Transaction, vm: Vm, host: Host): void {
   const about = { kind: 'vm', name: vm.name } as const;
   if (vm.deleting) {
@@ -236,7 +239,7 @@ export function applyHostRemoved(tx: Transaction, command: HostCommand<'hostRemo
     const message = `host ${host.name} may still run VMs under a lease: it is removed once the lease has expired`;
     return no(ERROR_CODES.refused, message, { name: host.name, vms: leased.slice(0, KEPT).map(({ name }) => name) });
   }
-  giveUpMovesTo(tx, host);
+  cancelMovesTo(tx, host);
   giveUpVolumeMoves(tx, host);
   for (const vm of vms) abandon(tx, vm, host);
   exposeSecrets(tx, host);

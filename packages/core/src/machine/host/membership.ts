@@ -5,7 +5,7 @@ import type { ClusterState } from '../state/state.ts';
 import { type Changes, Transaction } from '../state/transaction.ts';
 
 /** A node's place in a configuration. `joining` means that the configuration does not have it yet. */
-function standing(confState: ConfState, id: number): 'voter' | 'learner' | 'joining' {
+function membershipIn(confState: ConfState, id: number): 'voter' | 'learner' | 'joining' {
   if (confState.voters.includes(id) || confState.votersOutgoing.includes(id)) return 'voter';
   if (confState.learners.includes(id) || confState.learnersNext.includes(id)) return 'learner';
   return 'joining';
@@ -27,7 +27,7 @@ export function applyConfState(state: ClusterState, index: number, confState: Co
   const tx = new Transaction(state, index, state.lastEvent?.atMs ?? state.cluster?.createdAtMs ?? 0);
   const moved: [Host, keyof typeof EVENTS][] = [];
   for (const host of state.hosts()) {
-    const membership = standing(confState, host.id);
+    const membership = membershipIn(confState, host.id);
     if (host.membership === 'leaving' || host.membership === 'lost' || host.membership === membership) continue;
     moved.push([host, membership]);
   }

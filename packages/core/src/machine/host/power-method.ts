@@ -12,6 +12,7 @@ function targetOf(method: PowerMethod): string {
   return method.type === 'wol' ? `MAC ${method.mac}` : `BMC ${method.address.toLowerCase()} port ${method.port}`;
 }
 
+/** Returns the name of the alphabetically first host whose power method matches `fits`. */
 function firstHostWith(state: ClusterState, fits: (method: PowerMethod) => boolean): string | undefined {
   const hosts = [...state.hosts()].filter(({ powerMethod }) => powerMethod !== undefined && fits(powerMethod));
   return hosts.map(({ name }) => name).sort()[0];
@@ -38,7 +39,7 @@ export function applyHostPowerMethod(tx: Transaction, { name, method }: HostComm
   }
   if (method.type === 'ipmi' && tx.state.table('secret').get(method.secret) === undefined)
     return notFound('secret', method.secret, `store the password with \`n3xctl secret create ${method.secret}\``);
-  // With a copied address, the checks of one host would allow a power cut of another.
+  // Two hosts must not share an address. Otherwise the safety checks for one host would allow a power cut of the other.
   const target = targetOf(method);
   const owner = firstHostWith(tx.state, (other) => targetOf(other) === target) ?? name;
   if (owner !== name) {

@@ -4,7 +4,7 @@ import type { PowerMethod } from '../../model/host/power-method.ts';
 import { COMMAND_SINCE } from '../command-since.ts';
 import { SampleCluster, sampleFacts, sampleSettings } from '../sample.ts';
 import { sampleRecipient, sampleSecret } from '../test-arbitrary-secrets.ts';
-import { cutObstacle, orderForBmc } from './power-switch.ts';
+import { orderForBmc, whyNoPowerCut } from './power-switch.ts';
 
 const BMC = { type: 'ipmi', address: 'bmc.test', port: 623, user: 'n3x', secret: 'pw' } as const;
 
@@ -15,7 +15,7 @@ function lab() {
   const obstacle = (id: number) => {
     const host = cluster.state.host(id);
     assert(host !== undefined, 'the host exists');
-    return cutObstacle(cluster.state, host);
+    return whyNoPowerCut(cluster.state, host);
   };
   return { cluster, obstacle };
 }

@@ -1,4 +1,4 @@
-/** Decides about a user's order to switch the power of a host. Fencing never depends on it. */
+/** Checks a user's order to switch the power of a host. Fencing never depends on this. */
 import type { Host } from '../../model/host/host.ts';
 import { moveTargetId } from '../../model/move/move.ts';
 import type { Vm } from '../../model/vm/vm.ts';
@@ -9,7 +9,7 @@ import { rebootObstacle } from './reboot-obstacle.ts';
 /** An order to switch the power. */
 export type PowerOrder = 'on' | 'off' | 'cycle';
 
-/** Whether the leader hears the host, even if it does not keep up. */
+/** Whether the leader is in contact with the host, even if the host does not keep up with the log. */
 export function isHeard({ reachable, trouble }: Host): boolean {
   return reachable || trouble !== undefined;
 }
@@ -18,22 +18,28 @@ function mayRun({ power, status: { phase } }: Vm): boolean {
   return power === 'running' || ['starting', 'running', 'unhealthy', 'stopping'].includes(phase);
 }
 
-/** Why a power cut needs force, in one line with a way out. Undefined if it needs none, as for a host that hangs. */
-export function cutObstacle(state: ClusterState, host: Host): string | undefined {
+/**
+ * Why cutting a host's power must be forced, as one line with advice. Undefined if it need not be, as for a host that
+ * hangs.
+ */
+export function whyNoPowerCut(state: ClusterState, host: Host): string | undefined {
   if (!isHeard(host)) return undefined;
   const { id, name } = host;
   const vms = [...state.vms()].filter((vm) => mayRun(vm) && [vm.assignment?.hostId, moveTargetId(vm)].includes(id));
   if (vms.length > 0) {
     return `host ${name} is up and runs ${listed(vms.map((vm) => vm.name).sort())}: first run \`n3xctl host drain ${name}\``;
   }
-  // In an orderly shutdown it would pass its vote on.
+  // In an orderly shutdown, the only voter would first hand its vote to another host.
   if ([...state.hosts()].every((one) => (one.membership === 'voter') === (one.id === id)))
     return `${name} is the only voter, so the cluster would stop: shut it down cleanly`;
   const obstacle = rebootObstacle(state, host);
   return obstacle && `${obstacle}; try again later`;
 }
 
-/** What a BMC must be told; undefined if nothing. BMCs may refuse to cycle a machine that is off. */
+/**
+ * Returns the order to send to a BMC whose machine is in the state `power`, or undefined if none is needed. A cycle of
+ * a machine that is off becomes `on`, because BMCs may refuse it.
+ */
 export function orderForBmc(order: PowerOrder, power: 'on' | 'off'): PowerOrder | undefined {
   if (order === power) return undefined;
   return power === 'off' ? 'on' : order;

@@ -1,4 +1,7 @@
-/** Whether the quorum and rollouts can spare a host that a user takes down. */
+/**
+ * Checks whether a user can take a host down without harming the quorum or a rollout, and whether the host could boot
+ * again.
+ */
 import type { Host } from '../../model/host/host.ts';
 import { isTaken } from '../../model/rollout/rollout-host.ts';
 import { whyUnbootable } from '../netboot/trials.ts';
@@ -13,8 +16,8 @@ export function rebootObstacle(state: ClusterState, host: Host): string | undefi
   }
   const unbootable = whyUnbootable(state, host);
   if (unbootable !== undefined) return `${host.name} boots from the network, and ${unbootable}`;
-  // The leader still hears these hosts.
-  const going = [...state.hosts()].filter(({ restarting }) => restarting && restarting.cause === undefined);
-  const ids = going.map(({ id }) => id);
+  // Hosts that have announced a planned restart still look reachable, but must not be counted on.
+  const restartingHosts = [...state.hosts()].filter(({ restarting }) => restarting && restarting.cause === undefined);
+  const ids = restartingHosts.map(({ id }) => id);
   return whyNeeded(state, host, ids);
 }

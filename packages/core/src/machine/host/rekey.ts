@@ -1,11 +1,13 @@
-/** Hosts replace their keys. */
+/** Applies the commands by which a host replaces its peer key. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';
 import { bannedKey } from './compromised.ts';
 
-/** `hostRekeyAsk`. The request stays until the host has followed it, so the host may be away. */
+/**
+ * Applies `hostRekeyAsk`. The request is stored until the host has carried it out, so the host may be unreachable now.
+ */
 export function applyHostRekeyAsk(tx: Transaction, { name }: HostCommand<'hostRekeyAsk'>): Verdict {
   const host = tx.state.hostByName(name);
   if (host === undefined) return notFound('host', name, '`n3xctl host list` shows all hosts');
@@ -20,7 +22,7 @@ export function applyHostRekeyAsk(tx: Transaction, { name }: HostCommand<'hostRe
   return done({ peerId });
 }
 
-/** `hostRekey`. It needs no request, because a recovery may have lost that. */
+/** Applies `hostRekey`. It is accepted even without a stored request, because a recovery may have lost the request. */
 export function applyHostRekey(tx: Transaction, { hostId, from, to }: HostCommand<'hostRekey'>): Verdict {
   const host = tx.state.host(hostId);
   if (host === undefined) return notFound('host', String(hostId), 'it is no member');

@@ -1,4 +1,7 @@
-/** Planned restarts of a host's n3xd, from the promise of a restart lease until it is over. */
+/**
+ * Grants and ends restart leases. A restart lease is a longer lease that keeps a host's fenced VMs running while its
+ * n3xd restarts, or during another planned interruption.
+ */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { restartLimits } from '../../model/host/restart-lease.ts';
@@ -11,8 +14,11 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';
 
-/** The reason and the text of the event about a promise, which the time of the lease follows. */
-const PROMISES: Readonly<Record<RestartCause | 'restart', readonly [string, string]>> = {
+/**
+ * The reason and the message of the event for a granted restart lease, by its cause. The length of the lease is
+ * appended to the message.
+ */
+const LEASE_EVENTS: Readonly<Record<RestartCause | 'restart', readonly [string, string]>> = {
   restart: [
     'Restarting',
     'n3xd stops, for example for an upgrade: its VMs keep running, and fail over if it is not back within',
@@ -44,7 +50,8 @@ export function applyHostRestarting(
 ): Verdict {
   const host = tx.state.host(hostId);
   if (host === undefined) return notFound('host', String(hostId), 'it is no member');
-  // A host that is left without a quorum may be the next to shut down, and could not ask again.
+  // A host that loses the quorum may be the next to shut down, and could then not ask again. So it also gets time to
+  // stop its guests.
   const stops = cause === 'shutdown' || cause === 'quorum';
   const limits = restartLimits(cluster.settings, stops ? stopSecondsOn(tx, hostId) : undefined);
   if (limits === undefined) {
@@ -52,7 +59,8 @@ export function applyHostRestarting(
       name: host.name,
     });
   }
-  // This promise may arrive after the promise to a later run, which may have got more time.
+  // Never shorten the wait. This request may arrive after that of a later run of n3xd, which may have been granted more
+  // time.
   const waitMs = Math.max(limits.waitMs, host.restarting?.waitMs ?? 0);
   tx.put({
     ...host,
@@ -66,13 +74,13 @@ export function applyHostRestarting(
     },
     ...(cause === 'shutdown' ? { shutdownIndex: tx.index } : {}),
   });
-  const [reason, text] = PROMISES[cause ?? 'restart'];
+  const [reason, text] = LEASE_EVENTS[cause ?? 'restart'];
   const isRenewed = cause !== undefined && host.restarting?.cause === cause;
   if (!isRenewed) tx.event(aboutHost(host), reason, `${text} ${secondsText(waitMs)}`);
   return done();
 }
 
-/** `hostRestartOver`. Ignored unless it is about the current promise. */
+/** Applies `hostRestartOver`. Ignored unless it names the current restart lease. */
 export function applyHostRestartOver(
   tx: Transaction,
   { hostId, index, cause }: HostCommand<'hostRestartOver'>,

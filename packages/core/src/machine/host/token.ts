@@ -9,7 +9,7 @@ import type { HostCommand } from './commands.ts';
 export const TOKEN_LIMIT = 1024;
 
 /** The oldest token that is used or expired. */
-function spent(tx: Transaction): Token | undefined {
+function oldestSpentToken(tx: Transaction): Token | undefined {
   return [...tx.state.table('token').all()]
     .filter((token) => token.usedBy !== undefined || tx.atMs >= token.expiresAtMs)
     .sort((a, b) => a.modifiedIndex - b.modifiedIndex || (a.id < b.id ? -1 : 1))[0];
@@ -29,7 +29,7 @@ export function applyTokenCreate(tx: Transaction, command: HostCommand<'tokenCre
     });
   }
   if (tx.state.table('token').size >= TOKEN_LIMIT) {
-    const old = spent(tx);
+    const old = oldestSpentToken(tx);
     if (old === undefined) {
       return no(ERROR_CODES.refused, `the cluster has ${TOKEN_LIMIT} unused join tokens: revoke some first`);
     }

@@ -12,7 +12,10 @@ import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { hostId } from '../command-fields.ts';
 
 const image = { name: vmNameSchema, id: imageIdSchema };
-/** A report about the work for which a host was chosen at `since`. It is void after another choice. */
+/**
+ * The fields of a report about a host's copy of an image. `since` is the index at which the host was chosen. The report
+ * is ignored if the leader has chosen again since.
+ */
 const ofCopy = { ...image, hostId, since: z.int().min(1) };
 
 /** Commands about images. */
@@ -28,7 +31,7 @@ export const IMAGE_COMMANDS = [
   z.strictObject({ type: z.literal('imageDelete'), name: vmNameSchema, id: imageIdSchema.optional() }),
   /** The leader chooses a host that must make or fetch an image. */
   z.strictObject({ type: z.literal('imageAssign'), ...image, on: hostId, pool: nameSchema }),
-  /** The leader takes that choice back. A member that has the whole image keeps it. */
+  /** The leader withdraws its choice of a host. A member that has the whole image keeps it. */
   z.strictObject({ type: z.literal('imageUnassign'), ...image, on: hostId, since: ofCopy.since }),
   /** The host does not have the whole image: not yet, or no longer. */
   z.strictObject({
@@ -39,7 +42,7 @@ export const IMAGE_COMMANDS = [
   }),
   /** The host has made a pending image. This decides its content. */
   z.strictObject({ type: z.literal('imageMade'), ...ofCopy, content: imageContentSchema }),
-  /** The host gives a pending image up. `isFinal`: another host would fail too. */
+  /** The host has failed to make a pending image. `isFinal` says that another host would fail too. */
   z.strictObject({ type: z.literal('imageFailed'), ...ofCopy, failure: imageProblemSchema, isFinal: z.boolean() }),
   /** The host has the whole image, with the right digest. */
   z.strictObject({ type: z.literal('imageHeld'), ...image, hostId, pool: nameSchema }),

@@ -1,4 +1,7 @@
-/** The leader chooses hosts for an image, and they report what they have. The first result decides the content. */
+/**
+ * Tracks the copies of an image on the hosts. The leader chooses the hosts, and they report what they have. The first
+ * host that makes the image decides its content.
+ */
 import {
   copyOn,
   DOWNLOADERS_MAX,
@@ -42,19 +45,25 @@ function about({ name }: Image) {
   return { kind: 'image', name } as const;
 }
 
-/** Nobody downloads it again, so the credentials go. Its snapshot may expire. */
-function settled({ tried: _, origin: _origin, source, ...image }: Image): Image {
+/**
+ * Returns the image without what only a pending image needs. Its download credentials are removed, and its source
+ * snapshot is released so that it can expire.
+ */
+function withoutPendingState({ tried: _, origin: _origin, source, ...image }: Image): Image {
   return { ...image, source: shownSource(source), copies: [] };
 }
 
 function fail(tx: Transaction, image: Image, why: string): Verdict {
-  tx.put({ ...settled(image), failure: clip(why, IMAGE_PROBLEM_MAX) });
+  tx.put({ ...withoutPendingState(image), failure: clip(why, IMAGE_PROBLEM_MAX) });
   tx.event(about(image), 'Failed', why, 'error');
   return done();
 }
 
-/** Leaves a download to another host, which may have a way out, room, or the programs. */
-function passOn(tx: Transaction, image: Image, hostId: number, why: string): Verdict {
+/**
+ * Lets another host retry a failed download, because that host may have internet access, free space or the needed
+ * programs. Fails the image if no other host can try.
+ */
+function retryElsewhere(tx: Transaction, image: Image, hostId: number, why: string): Verdict {
   const next = { ...image, tried: [...(image.tried ?? []), hostId], copies: [] };
   const mayGoOn = image.source.type !== 'upload' && image.origin === undefined && next.tried.length < DOWNLOADERS_MAX;
   if (!mayGoOn || hostsFor(tx.state, next).length === 0) return fail(tx, image, why);
@@ -109,7 +118,7 @@ export function applyLacking(tx: Transaction, command: ImageCommand<'imageLackin
   return done();
 }
 
-/** `imageMade`. Only now is the size known, so the quota and the room are checked here. */
+/** Applies `imageMade`. The quota and the free space are checked here, because the size is known only now. */
 export function applyMade(tx: Transaction, command: ImageCommand<'imageMade'>): Verdict {
   const { hostId, content } = command;
   const found = findCopy(tx, command, hostId);
@@ -120,10 +129,10 @@ export function applyMade(tx: Transaction, command: ImageCommand<'imageMade'>): 
   const over = dataRefusal(tx.state, image.name, 'it is too large', { adds: { diskMib: content.usedMib } });
   if (over?.ok === false) return fail(tx, image, over.error.message);
   const lack = shortage(tx.state, host, [{ pool, sizeMib: content.usedMib }]);
-  if (lack !== undefined) return passOn(tx, image, hostId, `${host.name} ${lack}`);
+  if (lack !== undefined) return retryElsewhere(tx, image, hostId, `${host.name} ${lack}`);
   const moment = image.origin && tx.state.table('snapshot').get(image.origin.snapshot)?.moment;
   const copies: ImageCopy[] = [{ hostId, pool, since: tx.index, isWhole: true }];
-  tx.put<Image>({ ...settled(image), content, copies, ...(moment && { moment }) });
+  tx.put<Image>({ ...withoutPendingState(image), content, copies, ...(moment && { moment }) });
   const detail = image.origin === undefined ? `its source has the SHA-256 ${content.sha256}` : moment?.note;
   tx.event(about(image), 'Ready', `is on ${host.name}${detail === undefined ? '' : `; ${detail}`}`);
   return done();
@@ -134,16 +143,18 @@ export function applyFailed(tx: Transaction, command: ImageCommand<'imageFailed'
   const { hostId, failure, isFinal } = command;
   const image = findCopy(tx, command, hostId)?.image;
   if (image === undefined || image.content !== undefined) return unchanged();
-  return isFinal ? fail(tx, image, failure) : passOn(tx, image, hostId, `on ${nameOf(tx, hostId)}, ${failure}`);
+  return isFinal ? fail(tx, image, failure) : retryElsewhere(tx, image, hostId, `on ${nameOf(tx, hostId)}, ${failure}`);
 }
 
-/** `imageHeld`. The host need not be chosen: after it has joined again, it may have the last copy. */
+/**
+ * Applies `imageHeld`. The leader need not have chosen the host: a host that has joined again may hold the last copy.
+ */
 export function applyHeld(tx: Transaction, command: ImageCommand<'imageHeld'>): Verdict {
   const { hostId, pool } = command;
   const image = find(tx, command);
   if (image?.content === undefined || !mayHold(tx.state, image, hostId)) return unchanged();
   if (copyOn(image, hostId)?.isWhole) return unchanged();
-  // The new index voids late reports of progress.
+  // The new `since` makes late progress reports invalid.
   tx.put(withCopy(image, hostId, { hostId, pool, since: tx.index, isWhole: true }));
   tx.event(about(image), 'Copied', `is on ${nameOf(tx, hostId)}`);
   return done();

@@ -36,7 +36,7 @@ export function guestDisks(vm: Vm): VmVolume[] {
   return vmVolumes(vm).filter((one) => !isMachineVolume(one));
 }
 
-/** The machine that the first disk of a spec runs on; undefined if Nix builds the guest. */
+/** Returns the virtual hardware that the first disk of a spec boots on, or undefined if Nix builds the guest. */
 export function machineOf({ source }: VmSpec): ImageMachine | undefined {
   if (source.kind !== 'inline' || source.boot === undefined) return undefined;
   const { firmware, tpm, os, machine, diskBus, nic } = source.boot;
@@ -46,6 +46,10 @@ export function machineOf({ source }: VmSpec): ImageMachine | undefined {
 
 type Data = Pick<VmDisk, 'host'> & Pick<Image, 'origin'>;
 
+/**
+ * Returns the host and the origin for an image of the disk's current data, or a string that says why that is not
+ * possible.
+ */
 function presentData({ state, index }: Transaction, vm: Vm, volume: VmVolume): Data | string {
   const problem = snapshotProblem(state, { vm, volumes: [volume], purpose: 'image' });
   const host = state.host(volume.place?.hostId);
@@ -53,6 +57,10 @@ function presentData({ state, index }: Transaction, vm: Vm, volume: VmVolume): D
   return { host, origin: { snapshot: snapshotId(index), uid: volume.uid } };
 }
 
+/**
+ * Returns the host and the origin for an image from the existing snapshot `id`, or else a refusal or a reason. The host
+ * `on` is preferred.
+ */
 function earlierData(state: ClusterState, vm: Vm, volume: VmVolume, id: string, on?: number): Data | Verdict | string {
   const snapshot = state.table('snapshot').get(id);
   if (snapshot === undefined) return unknownSnapshot(id);
@@ -102,7 +110,9 @@ export function snapshotDisk(tx: Transaction, { vm, volume }: VmDisk, { snapshot
   return snapshot === undefined ? requestSnapshot(tx, { vm, volumes: [volume], purpose: 'image', quiesce }) : done();
 }
 
-/** Whether a host can read the snapshot of a pending image: now, later, or for which reason never. */
+/**
+ * Whether a host can read the snapshot of a pending image now (`held`), later (`pending`), or never (with the reason).
+ */
 export function originOn(state: ClusterState, id: string, hostId: number): 'held' | 'pending' | { failure: string } {
   const snapshot = state.table('snapshot').get(id);
   if (snapshot?.failure !== undefined) return { failure: `its snapshot could not be taken: ${snapshot.failure}` };

@@ -1,4 +1,6 @@
-/** Users add and delete images, and a spec that names the catalogue adds one. */
+/**
+ * Applies the commands that add and delete images. Also adds an image from the catalogue when a spec first names it.
+ */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { firstFew } from '../../base/first-few.ts';
@@ -39,7 +41,10 @@ function add(
   tx.event({ kind: 'image', name }, 'Created', `from ${sourceText(request)}`);
 }
 
-/** Two uploads are the same only if their digests say so. The disk of a VM may have changed since its image was made. */
+/**
+ * Whether a request only repeats the one that created `image`. Two uploads are the same only if their digests match. A
+ * request for a VM's current disk does not repeat a finished image, because the disk may have changed since.
+ */
 function isRepeated(image: Image, request: ImageRequest): boolean {
   const { source } = request;
   if (source.type === 'vm' && source.snapshot === undefined && image.content !== undefined) return false;
@@ -80,7 +85,7 @@ function addFromVm(tx: Transaction, command: ImageCommand<'imageCreate'>, source
   return done();
 }
 
-/** `imageCreate`. An image that has failed or is lost makes way for a new one with another id. */
+/** Applies `imageCreate`. An image that has failed or is lost is replaced by a new image with another id. */
 export function applyImageCreate(tx: Transaction, command: ImageCommand<'imageCreate'>): Verdict {
   const { name, request, on } = command;
   const { state } = tx;

@@ -12,8 +12,8 @@ export function takesImages(host: Host, pool: string): boolean {
 }
 
 /**
- * The pool of a host for a copy; undefined when none has room. It is `wanted` if possible. Otherwise pools with clones
- * come first, because volumes in all others cost a copy anyway.
+ * Chooses the pool of a host for a copy of an image, or returns undefined if none has enough space. `wanted` is
+ * preferred. Next come pools that can clone instantly, because in other pools each new volume needs a full copy anyway.
  */
 export function poolFor(
   state: ClusterState,
@@ -29,7 +29,10 @@ export function poolFor(
     .sort((a, b) => rank(b) - rank(a) || free(b) - free(a))[0];
 }
 
-/** The hosts that could make or fetch an image now, and have not given it up. */
+/**
+ * Returns the hosts that could make or fetch an image now, each with its pool. Hosts that have a copy, or have already
+ * failed, are left out.
+ */
 export function hostsFor(state: ClusterState, image: Image): { readonly host: Host; readonly pool: string }[] {
   const taken = new Set([...(image.tried ?? []), ...image.copies.map(({ hostId }) => hostId)]);
   return [...state.hosts()].flatMap((host) => {
@@ -39,7 +42,10 @@ export function hostsFor(state: ClusterState, image: Image): { readonly host: Ho
   });
 }
 
-/** Whether a host that finds an image becomes a holder. Holders may read it from others, so an agent needs a reason. */
+/**
+ * Whether a host that reports a copy of an image is accepted as a holder. Holders may read the image from other hosts,
+ * so an agent is accepted only if it was chosen, or if the image is otherwise lost.
+ */
 export function mayHold(state: ClusterState, image: Image, hostId: number): boolean {
   const role = state.host(hostId)?.settings.role;
   return (

@@ -1,4 +1,4 @@
-/** Who needs an image, and whether it suits them. */
+/** Finds the VMs and sets that need an image, and checks whether the image suits that use. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { IMAGES_MAX, type Image, type ImageSource, imageNameFor, imageState } from '../../model/image/image.ts';
@@ -34,13 +34,13 @@ export function usersOf(state: ClusterState, name: string): string[] {
   return [...sets.map((set) => set.name), ...[...state.indexes.images.neededBy(name)].sort()];
 }
 
-/** The source of an image as anybody may see it. */
+/** Describes the source of an image, without any credentials. */
 export function sourceText({ source }: Pick<Image, 'source'>): string {
   if (source.type === 'vm') return `VM ${source.vm}${source.volume === undefined ? '' : `, volume ${source.volume}`}`;
   return source.type === 'url' ? shownUrl(source.url) : source.type === 'catalogue' ? source.entry : 'upload';
 }
 
-/** A source as `image create` takes it. */
+/** Returns the arguments of `image create` for a source. */
 export function sourceWords(source: ImageSource): string {
   if (source.type !== 'vm') return source.type === 'catalogue' ? source.entry : source.type === 'url' ? 'URL' : 'FILE';
   const volume = source.volume === undefined ? '' : ` --volume ${source.volume}`;
@@ -48,7 +48,7 @@ export function sourceWords(source: ImageSource): string {
   return `--from-vm ${source.vm}${volume}${snapshot}${source.quiesce ? ' --quiesce' : ''}`;
 }
 
-/** Why an image has failed or is lost, with the way out. It follows the image's name. */
+/** Why an image has failed or is lost, with advice for the user. The string is worded to follow the image's name. */
 export function troubleOf(image: Image): string | undefined {
   const { name, source, failure } = image;
   const again = `\`n3xctl image create ${name} ${sourceWords(source)}\``;
@@ -88,7 +88,7 @@ export function countRefusal(state: ClusterState, project: string): Verdict | un
   return no(ERROR_CODES.refused, `a project has at most ${IMAGES_MAX} images: delete one of ${project} first`);
 }
 
-/** Whether the first use of `ref` adds an image from the catalogue. That also repeats a failed download. */
+/** Whether using `ref` adds an image from the catalogue: the project lacks that image, or its download has failed. */
 export function isAddedByUse(state: ClusterState, owner: string, ref: string): boolean {
   if (!isCatalogueRef(ref)) return false;
   const image = imageOf(state, owner, ref);

@@ -20,7 +20,10 @@ export const LOCK_COMMANDS = [
     slots: lockSlotsSchema.optional(),
     /** Whether to queue when no slot is free. */
     wait: z.boolean(),
-    /** The member that will be away from service under this claim. It never queues, and must be one to spare. */
+    /**
+     * The host that will be out of service under this claim. Such a claim never queues, and is refused if the cluster
+     * cannot spare the host.
+     */
     hostId: since(3, 'refuse', hostId.optional()),
   }),
   /** `token` is the fencing token or the ticket of the claim. A waiting claim has only a ticket. */

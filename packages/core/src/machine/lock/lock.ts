@@ -1,5 +1,7 @@
 /**
- * Locks: acquire, renew, release, break and expire. Each frees at most one slot, so no two holders get the same token.
+ * Applies the commands about locks: acquire, renew, release, break and expire. A claim either holds a slot of a lock or
+ * waits in its queue. Its ticket is the log index of its request, and its fencing token is the index at which it got
+ * the slot. Each command frees at most one slot, so no two holders get the same token.
  */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { LOCK_WAITERS_MAX, type Lock, type LockHold, type LockWaiter } from '../../model/lock/lock.ts';
@@ -7,7 +9,7 @@ import { whyNeeded } from '../rollout/guard.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, type Verdict } from '../verdict.ts';
 import type { LockCommand } from './commands.ts';
-import { aboutLock, forWhat, holdersText, newLock, whyNoNewLock, whyOtherSlots, withdraw } from './slots.ts';
+import { aboutLock, holdersText, newLock, reasonSuffix, whyNoNewLock, whyOtherSlots, withdraw } from './slots.ts';
 
 /** The answer to a claim that holds a slot. */
 function held({ token, ticket }: LockHold): Verdict {
@@ -19,8 +21,8 @@ function waiting(lock: Lock, { ticket }: LockWaiter): Verdict {
   return done({ state: 'waiting', ticket, position: lock.waiters.findIndex((one) => one.ticket === ticket) + 1 });
 }
 
-/** The answer to requests that would change a slot of a rollout. Undefined for all other claims. */
-function whoseRollout(name: string, claim: LockHold | LockWaiter): Verdict | undefined {
+/** Refuses a change to a claim that belongs to a rollout. Undefined for all other claims. */
+function rolloutClaimRefusal(name: string, claim: LockHold | LockWaiter): Verdict | undefined {
   if (!('rollout' in claim) || claim.rollout === undefined) return undefined;
   const { rollout, holder } = claim;
   const message =
@@ -38,7 +40,10 @@ function claimOf(lock: Lock | undefined, holder: string, token: number): LockHol
 }
 
 /** Refuses a change to a claim that `holder` does not have. */
-function lost(lock: Lock | undefined, { name, holder, token }: LockCommand<'lockRelease' | 'lockRenew'>): Verdict {
+function lostClaimRefusal(
+  lock: Lock | undefined,
+  { name, holder, token }: LockCommand<'lockRelease' | 'lockRenew'>,
+): Verdict {
   const other = [...(lock?.holders ?? []), ...(lock?.waiters ?? [])].find(
     (one) => one.ticket === token || ('token' in one && one.token === token),
   );
@@ -83,7 +88,7 @@ export function applyLockAcquire(tx: Transaction, command: LockCommand<'lockAcqu
     return no(ERROR_CODES.conflict, other, { kind: 'lock', name, slots: lock.slots, asked: slots });
   }
   const own = lock.holders.find((one) => one.holder === holder) ?? lock.waiters.find((one) => one.holder === holder);
-  if (own !== undefined) return whoseRollout(name, own) ?? renew(tx, lock, own, ttlMs);
+  if (own !== undefined) return rolloutClaimRefusal(name, own) ?? renew(tx, lock, own, ttlMs);
   const { index, atMs } = tx;
   const claim: LockWaiter = {
     holder,
@@ -101,11 +106,11 @@ export function applyLockAcquire(tx: Transaction, command: LockCommand<'lockAcqu
     const away = host === undefined ? {} : { hostId: host.id };
     const hold: LockHold = { ...claim, token: index, acquiredAtMs: atMs, ...away };
     tx.put({ ...lock, holders: [...lock.holders, hold] });
-    tx.event(aboutLock(name), 'LockAcquired', `by ${holder}${forWhat(reason)}, token ${index}`);
+    tx.event(aboutLock(name), 'LockAcquired', `by ${holder}${reasonSuffix(reason)}, token ${index}`);
     return held(hold);
   }
   const facts = { kind: 'lock', name, holders: lock.holders.map((one) => one.holder), waiters: lock.waiters.length };
-  // A slot from the queue comes without looking at the quorum again.
+  // A claim for a host cannot queue, because the quorum is not checked again when a queued claim gets its slot.
   if (!wait || hostId !== undefined) {
     const canBreak = lock.holders.some(({ rollout }) => rollout === undefined);
     const way = canBreak ? 'wait for it, or break it if its holder is known to be gone' : 'wait for it';
@@ -119,7 +124,11 @@ export function applyLockAcquire(tx: Transaction, command: LockCommand<'lockAcqu
     );
   }
   const next = tx.put({ ...lock, waiters: [...lock.waiters, claim] });
-  tx.event(aboutLock(name), 'LockQueued', `${holder}${forWhat(reason)} waits, ${next.waiters.length} in the queue`);
+  tx.event(
+    aboutLock(name),
+    'LockQueued',
+    `${holder}${reasonSuffix(reason)} waits, ${next.waiters.length} in the queue`,
+  );
   return waiting(next, claim);
 }
 
@@ -128,8 +137,8 @@ export function applyLockRenew(tx: Transaction, command: LockCommand<'lockRenew'
   const { name, holder, token } = command;
   const lock = tx.state.table('lock').get(name);
   const claim = claimOf(lock, holder, token);
-  if (lock === undefined || claim === undefined) return lost(lock, command);
-  return whoseRollout(name, claim) ?? renew(tx, lock, claim);
+  if (lock === undefined || claim === undefined) return lostClaimRefusal(lock, command);
+  return rolloutClaimRefusal(name, claim) ?? renew(tx, lock, claim);
 }
 
 /** `lockRelease`. */
@@ -137,8 +146,8 @@ export function applyLockRelease(tx: Transaction, command: LockCommand<'lockRele
   const { name, holder, token } = command;
   const lock = tx.state.table('lock').get(name);
   const claim = claimOf(lock, holder, token);
-  if (lock === undefined || claim === undefined) return lost(lock, command);
-  const refusal = whoseRollout(name, claim);
+  if (lock === undefined || claim === undefined) return lostClaimRefusal(lock, command);
+  const refusal = rolloutClaimRefusal(name, claim);
   if (refusal !== undefined) return refusal;
   if ('token' in claim) tx.event(aboutLock(name), 'LockReleased', `by ${holder}, token ${claim.token}`);
   else tx.event(aboutLock(name), 'LockGivenUp', `${holder} no longer waits`);
@@ -181,7 +190,7 @@ export function applyLockBreak(tx: Transaction, command: LockCommand<'lockBreak'
   if (lock === undefined) return notFound('lock', name, 'nobody holds it; `n3xctl lock list` shows those in use');
   const claim = toBreak(lock, command);
   if ('ok' in claim) return claim;
-  const refusal = whoseRollout(name, claim);
+  const refusal = rolloutClaimRefusal(name, claim);
   if (refusal !== undefined) return refusal;
   const what =
     'token' in claim ? `the claim of ${claim.holder}, token ${claim.token}` : `the queued claim of ${claim.holder}`;
@@ -196,7 +205,7 @@ export function applyLockExpire(tx: Transaction, command: LockCommand<'lockExpir
   const lock = tx.state.table('lock').get(name);
   const all: (LockHold | LockWaiter)[] = lock === undefined ? [] : [...lock.holders, ...lock.waiters];
   const claim = all.find((one) => one.ticket === ticket);
-  const isCounted = claim !== undefined && whoseRollout(name, claim) === undefined;
+  const isCounted = claim !== undefined && rolloutClaimRefusal(name, claim) === undefined;
   if (lock === undefined || !isCounted || claim?.renewedIndex !== renewedIndex) {
     return no(
       ERROR_CODES.conflict,
@@ -207,7 +216,7 @@ export function applyLockExpire(tx: Transaction, command: LockCommand<'lockExpir
       },
     );
   }
-  const silent = `${claim.holder}${forWhat(claim.reason)} has not renewed it for ${claim.ttlMs} ms`;
+  const silent = `${claim.holder}${reasonSuffix(claim.reason)} has not renewed it for ${claim.ttlMs} ms`;
   if ('token' in claim) tx.event(aboutLock(name), 'LockExpired', `token ${claim.token}: ${silent}`, 'warning');
   else tx.event(aboutLock(name), 'LockGivenUp', `ticket ${ticket}: ${silent}`);
   withdraw(tx, lock, ticket);

@@ -15,14 +15,14 @@ export function aboutLock(name: string): { kind: 'lock'; name: string } {
   return { kind: 'lock', name };
 }
 
-/** The reason of a claim, as an addition to its holder. */
-export function forWhat(reason: string): string {
+/** Formats the reason of a claim as a suffix for the holder's name. */
+export function reasonSuffix(reason: string): string {
   return reason === '' ? '' : ` (${reason})`;
 }
 
 /** The holders of a lock with their reasons, the first few of them. */
 export function holdersText(lock: Lock): string {
-  const holders = lock.holders.map(({ holder, reason }) => `${holder}${forWhat(reason)}`);
+  const holders = lock.holders.map(({ holder, reason }) => `${holder}${reasonSuffix(reason)}`);
   return firstFew(holders, SHOWN_HOLDERS);
 }
 
@@ -32,7 +32,7 @@ export function whyNoNewLock(state: ClusterState, name: string): string | undefi
   return `lock ${name} cannot be acquired: ${LOCK_LIMIT} locks are in use, which is the limit`;
 }
 
-/** Why a lock has another number of slots than `slots`, in one line; undefined when it has not. */
+/** Returns a one-line message if the lock's number of slots differs from `slots`, and otherwise undefined. */
 export function whyOtherSlots(lock: Lock | undefined, slots: number | undefined): string | undefined {
   if (lock === undefined || slots === undefined || slots === lock.slots) return undefined;
   return `lock ${lock.name} has a slot count of ${lock.slots}, not ${slots}. Ask for the same count or for none, or wait until the lock is free`;
@@ -59,7 +59,7 @@ export function withdraw(tx: Transaction, lock: Lock, ticket: number): void {
   if (next !== undefined) {
     // The session starts again, because its holder does not know yet that it has the lock.
     holders.push({ ...next, renewedIndex: tx.index, token: tx.index, acquiredAtMs: tx.atMs });
-    const text = `passed on to ${next.holder}${forWhat(next.reason)}, token ${tx.index}`;
+    const text = `passed on to ${next.holder}${reasonSuffix(next.reason)}, token ${tx.index}`;
     tx.event(aboutLock(lock.name), 'LockAcquired', text);
   }
   if (holders.length === 0 && waiters.length === 0) tx.delete(lock);
@@ -78,7 +78,7 @@ export function whyNoSlot(state: ClusterState, { name, spec }: Rollout, host: st
   if (lock === undefined) return whyNoNewLock(state, spec.lock);
   if (lock.holders.length >= lock.slots) return `lock ${lock.name} is held by ${holdersText(lock)}`;
   const holder = holderFor({ rollout: name, host });
-  // Anybody may have chosen this name.
+  // Any client may have chosen the same holder name.
   if (lock.holders.some((one) => one.holder === holder)) return `lock ${lock.name} is held by another ${holder}`;
   return whyOtherSlots(lock, spec.lockSlots);
 }
@@ -95,7 +95,7 @@ export function takeSlot(tx: Transaction, { spec }: Rollout, { rollout, hostId, 
     hostId,
     ticket: index,
     token: index,
-    // No session is counted: the slot is free when the host is through.
+    // This claim never expires. The slot is freed when the rollout has finished with the host.
     ttlMs: LOCK_TTL_MS_RANGE[1],
     renewedIndex: index,
     requestedAtMs: atMs,

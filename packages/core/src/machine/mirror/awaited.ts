@@ -1,4 +1,4 @@
-/** Volumes that wait for their mirror, or for its first content. */
+/** Helpers for volumes that wait for their mirror, or for the mirror's initial content. */
 
 import { poolEngine } from '../../model/mirror/mirror.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
@@ -8,10 +8,13 @@ import { jobFilling } from '../backup/queue.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 
-/** Why a mirror begins empty, and has no snapshots, before command format 7. */
+/** The reason, for messages, why a mirror can only start empty and has no snapshots before command format 7. */
 export const OLD_HOSTS_TEXT = 'that needs a newer n3xd on every host, so finish the upgrade first';
 
-/** The facts of a pool for the log. Older builds must not learn that a mirrored pool takes snapshots. */
+/**
+ * Returns the facts of a pool as they may be written to the log. Before command format 7, a mirrored pool is reported
+ * as unable to take snapshots, because older builds must not see that ability.
+ */
 export function factsInForce(state: ClusterState, pool: PoolFacts): PoolFacts {
   const { can } = pool;
   if (inForce(state, 7) || (can?.backend !== 'drbd' && can?.backend !== 'rbd')) return pool;
@@ -30,7 +33,10 @@ export function isForMirror(state: ClusterState, { mirror, created, origin, plac
   return !created || (origin !== undefined && inForce(state, 7));
 }
 
-/** The VM without these volumes, which a restore replaces. Their peer does not bind the new ones. */
+/**
+ * Returns the VM without the volumes that a restore replaces, so that their peer does not restrict the choice of a peer
+ * for the new volumes.
+ */
 export function withoutVolumes(vm: Vm, replaced: readonly { readonly name: string }[]): Vm {
   return { ...vm, volumes: vmVolumes(vm).filter(({ name }) => !replaced.some((one) => one.name === name)) };
 }

@@ -12,7 +12,10 @@ const revision = z.int().min(1);
 export const MIRROR_COMMANDS = [
   /** A user wants another peer for a volume on DRBD, and for the other ones of its VM. Without `host`, the cluster chooses. */
   z.strictObject({ type: z.literal('volumeReplacePeer'), uid: volumeUidSchema, host: nameSchema.optional() }),
-  /** The host of a volume asks for its mirror, or for another peer: a user wants that, or the last one has left the cluster. */
+  /**
+   * The host of a volume asks for its mirror. It also asks for a new peer if a user wants that, or if the old peer has
+   * left the cluster.
+   */
   z.strictObject({ type: z.literal('mirrorPair'), hostId, volume: volumeUidSchema }),
   /** A member reports where it listens, and what does not work. */
   z.strictObject({
@@ -22,13 +25,16 @@ export const MIRROR_COMMANDS = [
     address: mirrorAddressSchema.optional(),
     problem: z.string().max(256).optional(),
   }),
-  /** The volume's host goes on without its peer, or the peer has lost its image. `ask` is the request of DRBD. */
+  /**
+   * The peer is out of sync: the volume's host continues without it, or it has lost its image. `ask` is the request of
+   * DRBD.
+   */
   z.strictObject({ type: z.literal('mirrorBehind'), hostId, name, ask: z.string().max(64).optional() }),
-  /** The volume's host sees both images up to date. Void when the mirror has changed since `revision`. */
+  /** The volume's host sees both images up to date. Ignored if the mirror has changed since `revision`. */
   z.strictObject({ type: z.literal('mirrorInSync'), hostId, name, revision }),
   /**
-   * The volume's host has compared both images up to `doneMib`, where 0 begins a comparison. It may also have found blocks
-   * that differ. Void when the mirror has changed since `revision`.
+   * The volume's host has compared both images up to `doneMib`, where 0 begins a comparison. It may also have found
+   * blocks that differ. Ignored if the mirror has changed since `revision`.
    */
   z.strictObject({
     type: z.literal('mirrorCompared'),

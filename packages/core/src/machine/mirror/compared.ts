@@ -8,14 +8,20 @@ import { mirrored } from './mirrored.ts';
 
 type Comparison = NonNullable<Mirror['comparison']>;
 
-/** The mirror with this state of its comparison. A whole one without a difference ends the record of an earlier difference. */
-function advanced(mirror: Mirror, comparison: Comparison, atMs: number): Mirror {
+/**
+ * Returns the mirror with the progress of its comparison updated. A complete comparison that found no difference clears
+ * the record of an earlier difference.
+ */
+function withComparison(mirror: Mirror, comparison: Comparison, atMs: number): Mirror {
   if (comparison.doneMib < mirror.sizeMib) return { ...mirror, comparison };
   const { comparison: _, difference, ...rest } = mirror;
   return { ...rest, comparedAtMs: atMs, ...(comparison.hasDiffered && difference && { difference }) };
 }
 
-/** `mirrorCompared`. A difference puts the peer behind, because the guest has read the owner's image. */
+/**
+ * Applies `mirrorCompared`. A difference marks the peer as out of sync. The image on the volume's own host counts as
+ * correct, because the guest has been reading it.
+ */
 export function applyMirrorCompared(tx: Transaction, command: MirrorCommand<'mirrorCompared'>): Verdict {
   const { hostId, revision, doneMib, differingKib } = command;
   const found = mirrored(tx.state, command.name);
@@ -28,13 +34,13 @@ export function applyMirrorCompared(tx: Transaction, command: MirrorCommand<'mir
   if (!isProgress && differingKib === undefined) return unchanged();
   const comparison = { begunAtMs: tx.atMs, doneMib: 0, ...before, ...(isProgress && { doneMib }) };
   if (differingKib === undefined) {
-    tx.put(advanced(mirror, comparison, tx.atMs));
+    tx.put(withComparison(mirror, comparison, tx.atMs));
     return done();
   }
   const { host } = found.link.peer;
   const kib = differingKib + (before?.hasDiffered === true ? (mirror.difference?.kib ?? 0) : 0);
   const difference = { atMs: tx.atMs, kib, host, isPending: true } as const;
-  tx.put(advanced({ ...mirror, revision: tx.index, difference }, { ...comparison, hasDiffered: true }, tx.atMs));
+  tx.put(withComparison({ ...mirror, revision: tx.index, difference }, { ...comparison, hasDiffered: true }, tx.atMs));
   const message = `${differingKib} KiB of ${volume.name} differ between ${place.host} and ${host}`;
   tx.event({ kind: 'volume', name: volume.uid }, 'MirrorDiffered', message, 'error');
   setInSync(tx, found, false);

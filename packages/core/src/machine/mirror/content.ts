@@ -1,7 +1,7 @@
 /**
- * The first content of a mirror: a file system, an image, a snapshot or a backup. The volume's host writes it through the
- * open device. No guest starts and no other host takes over until the log calls it whole.
- * See docs/internals/decisions/mirror-copies.md.
+ * Tracks the writing of a mirror's initial content: a file system, an image, a snapshot or a backup. The volume's host
+ * writes it through the open device. No guest starts and no other host takes over until the log records the content as
+ * complete. See docs/internals/decisions/mirror-copies.md.
  */
 import { vmVolumes } from '../../model/vm/vm.ts';
 import type { VmVolume } from '../../model/volume/volume.ts';
@@ -17,7 +17,10 @@ function withoutMirror<V extends VmVolume>({ mirror: _, ...volume }: V) {
   return volume;
 }
 
-/** Its members then delete the mirror, and the volume's host asks for a new one. */
+/**
+ * Detaches a lost, unfinished mirror from its volume. The mirror's members then delete it, and the volume's host asks
+ * for a new mirror.
+ */
 function giveUp(tx: Transaction, { volume, vm, place }: Mirrored): Verdict {
   const { uid, name } = volume;
   if ('kind' in volume) tx.put(withoutMirror(volume));
@@ -28,6 +31,7 @@ function giveUp(tx: Transaction, { volume, vm, place }: Mirrored): Verdict {
   return done();
 }
 
+/** Records that the content is complete, which makes the volume count as restored or created. */
 function finish(tx: Transaction, { mirror: { isBegun: _, ...mirror }, volume, vm, place }: Mirrored): Verdict {
   const { hostId } = place;
   if (volume.created) {
@@ -41,7 +45,10 @@ function finish(tx: Transaction, { mirror: { isBegun: _, ...mirror }, volume, vm
   return applyVolumesCreated(tx, { type: 'volumesCreated', hostId, name, uid, epoch: assignment.epoch, volumes });
 }
 
-/** `mirrorContent`. Of `whole` and `lost`, the first one counts. So no attempt overwrites a content that the log has accepted. */
+/**
+ * Applies `mirrorContent`. Only the first report of `whole` or `lost` counts, so that no attempt overwrites content
+ * that the log has accepted.
+ */
 export function applyMirrorContent(tx: Transaction, { hostId, name, stage }: MirrorCommand<'mirrorContent'>): Verdict {
   const known = mirrored(tx.state, name);
   if (known?.place.hostId !== hostId || !awaitsContent(known.volume)) return unchanged();

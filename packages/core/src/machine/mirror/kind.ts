@@ -1,4 +1,4 @@
-/** Mirrors of volumes, by DRBD or in Ceph. */
+/** Registers the commands about mirrors with the state machine. */
 
 import { kind } from '../kind.ts';
 import { MIRROR_COMMANDS } from './commands.ts';

@@ -1,4 +1,7 @@
-/** The reports of hosts about their mirrors: peers in sync, openings for writing, and deletions. */
+/**
+ * Applies the reports of hosts about their mirrors: whether the peer is in sync, that a mirror was opened for writing,
+ * and that it was deleted. With DRBD, the peer is the host that has the second image.
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type Mirror, type MirrorMember, poolEngine } from '../../model/mirror/mirror.ts';
 import { inForce } from '../in-force.ts';
@@ -8,7 +11,7 @@ import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import type { MirrorCommand } from './commands.ts';
 import { changeVolume, incomingEpoch, type Mirrored, mirrored } from './mirrored.ts';
 
-/** The refusal of a report that rests on an old look. */
+/** Refuses a report that is based on an outdated view of the mirror. */
 export function outdated({ name, hostId }: { readonly name: string; readonly hostId: number }): Verdict {
   return no(ERROR_CODES.conflict, `mirror ${name} has changed since host ${hostId} looked at it`, { name, hostId });
 }
@@ -45,7 +48,8 @@ export function applyMirrorBehind(tx: Transaction, command: MirrorCommand<'mirro
   const found = mirrored(tx.state, command.name);
   if (found?.link.peer === undefined) return unchanged();
   const isOwner = found.place.hostId === hostId;
-  // A host that was taken over must stay frozen. A peer may only say that it is behind itself.
+  // A host that has lost the volume to another host must not be allowed to write on alone. The peer may only report
+  // that its own image is behind.
   if (!isOwner && (ask !== undefined || found.link.peer.hostId !== hostId)) return outdated(command);
   tx.put({ ...found.mirror, revision: tx.index, ...(ask === undefined ? {} : { granted: ask }) });
   setInSync(tx, found, false);
@@ -96,7 +100,10 @@ export function removers(state: ClusterState, { members, engine, pool, formerPee
   return [...state.hosts()].filter((host) => poolEngine(host, pool) === 'rbd').map(({ id }) => id);
 }
 
-/** `mirrorRemoved`. The record goes with the last part, or when all hosts with a part have left. */
+/**
+ * Applies `mirrorRemoved`. The mirror's record is deleted with its last image, or when all hosts that had an image have
+ * left.
+ */
 export function applyMirrorRemoved(tx: Transaction, command: MirrorCommand<'mirrorRemoved'>): Verdict {
   const { hostId, name } = command;
   const mirror = tx.state.table('mirror').get(name);

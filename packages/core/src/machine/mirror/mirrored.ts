@@ -17,7 +17,7 @@ export interface Mirrored {
   readonly link: VolumeMirror;
   readonly place: VolumePlace;
   readonly vm: Vm | undefined;
-  /** Whether a snapshot of it is still to be taken. */
+  /** Whether a snapshot of the volume is still pending. */
   readonly isRead: boolean;
 }
 
@@ -31,7 +31,10 @@ export function mirrored(state: ClusterState, name: string): Mirrored | undefine
   return { ...found, mirror, link, place, isRead: snapshotsOf(state, found.volume).some(isPending) };
 }
 
-/** The epoch for which a host may open the mirror beside its owner: the index of the move that streams the VM to it. */
+/**
+ * Returns the epoch under which a host may open the mirror while its owner still has it open: the index of the live
+ * migration to that host. Undefined for any other host.
+ */
 export function incomingEpoch({ vm }: Mirrored, hostId: number): number | undefined {
   const stream = vm && streamOf(vm);
   return stream?.targetId === hostId ? stream.index : undefined;

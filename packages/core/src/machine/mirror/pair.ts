@@ -58,7 +58,10 @@ function commonPeer(state: ClusterState, vm: Vm | undefined): Host | undefined {
   return next[0] ?? volumes.flatMap(({ mirror }) => state.host(mirror?.peer?.hostId) ?? [])[0];
 }
 
-/** The hosts that can be the peer of a volume. The best one could run its VM, is in another zone, and has the most room. */
+/**
+ * Returns the hosts that can be the peer of a volume, best first. Hosts that could run its VM rank highest, then those
+ * in another zone, then those with the most free space.
+ */
 export function rankPeers(
   state: ClusterState,
   hosts: readonly Host[],
@@ -80,8 +83,8 @@ export function rankPeers(
     .map(({ host }) => host);
 }
 
-/** The hosts that may become a peer without being asked for. */
-export function openHosts(state: ClusterState): Host[] {
+/** Returns the hosts that are not cordoned. Only these become a peer without a user naming them. */
+export function uncordonedHosts(state: ClusterState): Host[] {
   return [...state.hosts()].filter(({ cordonedSinceMs }) => cordonedSinceMs === undefined);
 }
 
@@ -99,17 +102,18 @@ export function choosePairing(
   const vm = present ?? futureVm(state, uid);
   const next = nextPeerOf(state, volume);
   const common = next ?? commonPeer(state, vm);
-  const [peer] = rankPeers(state, common === undefined ? openHosts(state) : [common], volume, vm, owner);
+  const [peer] = rankPeers(state, common === undefined ? uncordonedHosts(state) : [common], volume, vm, owner);
   if (peer === undefined) {
     const who =
       next?.name ?? (common === undefined ? 'a second host' : `${common.name}, the peer of the VM's other volumes,`);
     return { problem: `${who} must be up and have ${formatSizeMib(sizeMib)} free in a DRBD pool ${pool}` };
   }
-  // DRBD cannot tell what that image lacks.
+  // A former peer must first delete its old image, because DRBD cannot tell what that image lacks.
   if (state.table('mirror').get(volume.mirror?.name)?.formerPeers?.includes(peer.id) === true)
     return { problem: `${peer.name} has yet to delete its old image` };
   const used = new Set([...state.table('mirror').all()].map(({ drbd }) => drbd?.port));
-  // The search starts at another port each time, so that a removed host does not keep knocking at a port in use.
+  // The search starts at a different port each time, so that a removed host does not keep connecting to a port that was
+  // reused.
   for (let tried = 0; tried < MIRROR_PORTS.count; tried++) {
     const port = MIRROR_PORTS.first + ((state.index + tried) % MIRROR_PORTS.count);
     if (!used.has(port)) return { peer, port };

@@ -1,4 +1,7 @@
-/** A user gives the DRBD volumes of a VM another peer. This only notes the wish, and the volumes' host carries it out. */
+/**
+ * Applies a user's request to give the DRBD volumes of a VM another peer. This only records the request. The volumes'
+ * host carries it out.
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host/host.ts';
 import { FORMER_PEERS_MAX } from '../../model/mirror/mirror.ts';
@@ -11,7 +14,7 @@ import { unknownVolume, volumeOf } from '../volume/volume-of.ts';
 import { awaitsContent } from './awaited.ts';
 import type { MirrorCommand } from './commands.ts';
 import { type Mirrored, mirrored } from './mirrored.ts';
-import { openHosts, rankPeers } from './pair.ts';
+import { rankPeers, uncordonedHosts } from './pair.ts';
 
 function problemOf(state: ClusterState, { volume, vm, mirror, place }: Mirrored): string | undefined {
   if (vm?.deleting === true || ('deleting' in volume && volume.deleting === true)) return 'it is being deleted';
@@ -25,8 +28,8 @@ function problemOf(state: ClusterState, { volume, vm, mirror, place }: Mirrored)
     : `${former.join(', ')} still have old images of it: bring these hosts back, or remove them`;
 }
 
-/** The best of `hosts` with room for all the volumes that it lacks, or what is needed. */
-function choose(
+/** Returns the best of `hosts` that has space for the volumes in `all`, or a string that says what a peer needs. */
+function choosePeer(
   state: ClusterState,
   hosts: readonly Host[],
   all: readonly Mirrored[],
@@ -42,7 +45,7 @@ function choose(
   return left[0] ?? 'must be up';
 }
 
-/** `volumeReplacePeer`. Naming the present peer takes back a wish that is not carried out yet. */
+/** Applies `volumeReplacePeer`. Naming the current peer withdraws a request that has not been carried out yet. */
 export function applyVolumeReplacePeer(tx: Transaction, { uid, host }: MirrorCommand<'volumeReplacePeer'>): Verdict {
   const { state } = tx;
   const found = volumeOf(state, uid);
@@ -63,8 +66,8 @@ export function applyVolumeReplacePeer(tx: Transaction, { uid, host }: MirrorCom
   if (problem !== undefined || owner === undefined) return refuse(problem ?? 'it has no host');
   if (named?.id === owner.id) return refuse(`${owner.name} has its primary image: name another host`);
   const lacking = all.filter(({ link }) => link.peer?.hostId !== named?.id);
-  const hosts = named === undefined ? openHosts(state).filter(({ id }) => id !== peer.hostId) : [named];
-  const next = choose(state, hosts, lacking, vm, owner);
+  const hosts = named === undefined ? uncordonedHosts(state).filter(({ id }) => id !== peer.hostId) : [named];
+  const next = choosePeer(state, hosts, lacking, vm, owner);
   if (typeof next === 'string') return refuse(`${named?.name ?? 'a third host'} ${next}`);
   let isChanged = false;
   for (const { mirror, link } of all) {

@@ -1,4 +1,4 @@
-/** Gives a mirrored volume another place, without a copy. */
+/** Moves a mirrored volume to another host without copying it. */
 
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
@@ -12,8 +12,8 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 
 /**
- * The volume with `host` as its place. No guest may be executing on it. The former place becomes the peer. It has every
- * acknowledged write, until the new place records that it goes on alone.
+ * Returns the volume placed on `host`, and updates its mirror. No guest may be executing on the volume. With DRBD, the
+ * former host becomes the peer. It has every acknowledged write until the new host records that it continues alone.
  */
 export function takeOver<V extends VmVolume | StoredVolume>(tx: Transaction, volume: V, host: Host): V {
   const { place, mirror: link } = volume;
@@ -33,7 +33,10 @@ export function isOpenToReceiver(state: ClusterState, { mirror }: VmVolume, move
   return state.table('mirror').get(mirror?.name)?.incoming?.epoch === move;
 }
 
-/** Like {@link takeOver}, in the entry that hands a running guest over. The receiver's opening may write from now on. */
+/**
+ * Like {@link takeOver}, for the log entry that hands a running guest over. The receiving host has already opened the
+ * mirror, and may write to it from now on.
+ */
 export function handOver(tx: Transaction, volume: VmVolume, host: Host): VmVolume {
   const taken = takeOver(tx, volume, host);
   const stored = tx.state.table('mirror').get(volume.mirror?.name);
@@ -53,7 +56,9 @@ export function isMirroredElsewhere(vm: Vm): boolean {
   return volumes.length > 0 && volumes.every(({ mirror }) => mirror !== undefined && mirror.peer?.inSync !== false);
 }
 
-/** The peer of a VM, while it is up and catches up. The VM can go there soon. */
+/**
+ * Returns the name of a VM's peer if that host is reachable but still resyncing, so that the VM can move there soon.
+ */
 export function catchingUp(state: ClusterState, vm: Vm): string | undefined {
   const peers = vmVolumes(vm).flatMap(({ mirror }) => (mirror?.peer?.inSync === false ? mirror.peer : []));
   return peers.find(({ hostId }) => state.host(hostId)?.reachable === true)?.host;

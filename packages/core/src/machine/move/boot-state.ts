@@ -1,4 +1,7 @@
-/** Chooses the CPU on which a guest boots: its user's, or the best one with which it can migrate live. */
+/**
+ * Chooses the virtual CPU that a guest boots with: the CPU in its spec, or else the best CPU that still lets it migrate
+ * live. Enlightenments are the Hyper-V features that QEMU offers to a guest.
+ */
 
 import { hostLabels } from '../../model/host/host.ts';
 import { type BootState, EMULATED, type Processor } from '../../model/move/live.ts';
@@ -13,18 +16,24 @@ import {
   PLAIN_MODEL,
   parseCpu,
 } from '../../model/placement/cpu-choice.ts';
-import { isNameable, wholeOf } from '../../model/placement/cpu-features.ts';
+import { isNameable, parentFeature } from '../../model/placement/cpu-features.ts';
 import { CPU_FEATURES, CPU_MODELS, ENLIGHTENMENTS } from '../../model/placement/cpu-names.ts';
 import { hardwareOf } from '../../model/vm/hardware-revision.ts';
-import { BASIC_HYPER_V, furtherHyperV, isEnlightenment, withNeeds } from '../../model/vm/hyper-v.ts';
+import { BASIC_HYPER_V, furtherHyperV, isEnlightenment, withPrerequisites } from '../../model/vm/hyper-v.ts';
 import { bootOf, type Vm } from '../../model/vm/vm.ts';
 import type { ClusterState } from '../state/state.ts';
 import { isMovable, vendorOf } from './obstacles.ts';
 
-/** Features that need more of the host than a model gives: its counters, topology, tiles, enclaves or virtualization. */
+/**
+ * CPU features that work only with the host's own processor, and not with a named model: performance counters,
+ * topology, AMX tiles, enclaves and virtualisation.
+ */
 const ONLY_WITH_HOST =
   /^(?:vmx|svm|sgx.*|ds|dtes64|pdcm|arch-lbr|intel-pt.*|perf.*|full-width-write|lmce|ht|cmp-legacy|topoext|avx10.*|amx-.*|xfd|cet-.*)$/;
-/** A chosen model gets these where hosts have them. Without the first one, a microVM may have no timer. */
+/**
+ * Features that are added to a chosen model if the hosts have them. Without `tsc-deadline`, a microVM may have no
+ * timer.
+ */
 const WITH_ANY_MODEL = ['tsc-deadline', 'kvm-pv-unhalt'];
 
 /** A model of QEMU with further features. Without a model: the host's processor, with only these features. */
@@ -33,7 +42,10 @@ interface Cpu {
   readonly features: readonly string[];
 }
 
-/** Some systems do not boot without it. So a weaker host never takes it from the guests of others. */
+/**
+ * Whether a processor has AVX2. Some guest systems do not boot without it, so a host that lacks it never causes it to
+ * be hidden from guests on other hosts.
+ */
 function hasAvx2(processor: Processor): boolean {
   return offersFlag(processor, 'avx2') || processor.models.includes('Haswell-v4');
 }
@@ -59,7 +71,10 @@ function sharedModel(own: Processor, peers: readonly Processor[]): string | unde
   return own.models.find((model) => peers.every(({ models }) => models.includes(model)));
 }
 
-/** Before command format 7, hosts know only each other's models. */
+/**
+ * Chooses the boot state from CPU models alone. Before command format 7, hosts know only each other's models, and not
+ * their features.
+ */
 function byModels(own: Processor, peers: readonly Processor[]): BootState {
   const others = peers.filter(({ id, models }) => id !== own.id && models.length > 0);
   const cpu = others.length === 0 ? undefined : sharedModel(own, others);
@@ -71,6 +86,7 @@ function sharedFeatures(own: Processor, peers: readonly Processor[]): string[] {
   return [...CPU_FEATURES.unpack(own.features)].filter((flag) => peers.every((peer) => offersFlag(peer, flag)));
 }
 
+/** Returns the best CPU that this host and all its peers can offer, for a VM whose spec names no CPU. */
 function sharedCpu({ spec }: Vm, own: Processor, peers: readonly Processor[]): Cpu {
   const shared = sharedFeatures(own, peers);
   const hidden = [...CPU_FEATURES.unpack(own.features)].filter((flag) => !shared.includes(flag));
@@ -78,16 +94,17 @@ function sharedCpu({ spec }: Vm, own: Processor, peers: readonly Processor[]): C
   if (isOneType && hidden.every((flag) => isNameable(flag, spec))) return { features: shared };
   return {
     model: sharedModel(own, peers) ?? PLAIN_MODEL,
-    features: shared.filter((flag) => isNameable(flag, spec) && !ONLY_WITH_HOST.test(wholeOf(flag))),
+    features: shared.filter((flag) => isNameable(flag, spec) && !ONLY_WITH_HOST.test(parentFeature(flag))),
   };
 }
 
+/** Returns the CPU for a VM whose spec names a CPU. */
 function chosenCpu({ spec }: Vm, choice: CpuChoice, own: Processor, peers: readonly Processor[]): Cpu {
   const { model } = choice;
   if (model === HOST_MODEL) return { features: [...CPU_FEATURES.unpack(own.features)] };
   const needed = neededFlags(choice).filter((flag) => !isEnlightenment(flag));
   const further = sharedFeatures(own, peers).filter(
-    (flag) => WITH_ANY_MODEL.includes(flag) || (needed.includes(wholeOf(flag)) && isNameable(flag, spec)),
+    (flag) => WITH_ANY_MODEL.includes(flag) || (needed.includes(parentFeature(flag)) && isNameable(flag, spec)),
   );
   // The meaning of a name without a version depends on the machine type.
   const exact = CPU_MODELS.unpack(own.allModels).has(`${model}-v1`) ? `${model}-v1` : model;
@@ -98,18 +115,25 @@ function isWindows({ spec }: Vm): boolean {
   return bootOf(spec.source)?.os === 'windows';
 }
 
-/** Undefined if the guest keeps the enlightenments of its runner. */
+/** Returns the packed enlightenments of a guest, or undefined if it keeps those of its runner. */
 function hyperVOf(vm: Vm, { on, off }: CpuChoice, features: readonly string[], hosts: readonly Processor[]) {
   const further = isWindows(vm) && hardwareOf(vm) >= 2 ? furtherHyperV(new Set(features)) : [];
   const offered = further.filter((flag) =>
-    withNeeds(flag).every((one) => hosts.every((host) => offersFlag(host, one))),
+    withPrerequisites(flag).every((one) => hosts.every((host) => offersFlag(host, one))),
   );
   if (offered.length === 0 && ![...on, ...off].some(isEnlightenment)) return undefined;
-  const all = [...(isWindows(vm) ? BASIC_HYPER_V : []), ...offered, ...on.filter(isEnlightenment).flatMap(withNeeds)];
-  return ENLIGHTENMENTS.pack(all.filter((flag) => !withNeeds(flag).some((one) => off.includes(one))));
+  const all = [
+    ...(isWindows(vm) ? BASIC_HYPER_V : []),
+    ...offered,
+    ...on.filter(isEnlightenment).flatMap(withPrerequisites),
+  ];
+  return ENLIGHTENMENTS.pack(all.filter((flag) => !withPrerequisites(flag).some((one) => off.includes(one))));
 }
 
-/** What a guest boots on at a host with the processor `own`, which must have what its spec asks for. */
+/**
+ * Returns the CPU settings that a guest boots with on a host whose processor is `own`. That processor must have what
+ * the spec asks for.
+ */
 export function bootStateOn(state: ClusterState, vm: Vm, own: Processor): BootState {
   const { cpu, source } = vm.spec;
   // Without KVM, the runner of a guest from Nix has its own model.
@@ -121,7 +145,7 @@ export function bootStateOn(state: ClusterState, vm: Vm, own: Processor): BootSt
   const { model, features } = cpu === undefined ? sharedCpu(vm, own, peers) : chosenCpu(vm, choice, own, peers);
   const harmful = isWindows(vm) && hardwareOf(vm) >= 2 ? CET.filter((flag) => !choice.on.includes(flag)) : [];
   const without = [...harmful, ...choice.off.filter((flag) => !isEnlightenment(flag))];
-  const kept = features.filter((flag) => !without.includes(flag) && !without.includes(wholeOf(flag)));
+  const kept = features.filter((flag) => !without.includes(flag) && !without.includes(parentFeature(flag)));
   const hyperV = own.id === EMULATED ? undefined : hyperVOf(vm, choice, kept, [own, ...peers]);
   return {
     processor: own.id,

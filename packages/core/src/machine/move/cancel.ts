@@ -19,10 +19,10 @@ export function applyVmMigrateCancel(
   if (vm === undefined) return notFound('VM', name, '`n3xctl vm list` shows those that do');
   const late = overtaken('VM', vm, ifModifiedIndex);
   if (late !== undefined) return late;
-  const room = displacedBy(vm);
-  if (room !== undefined) {
-    const message = `VM ${name} is being preempted for ${room}, which is more important: it gets another host once it has left`;
-    return no(ERROR_CODES.refused, message, { name, for: room });
+  const preemptor = displacedBy(vm);
+  if (preemptor !== undefined) {
+    const message = `VM ${name} is being preempted for ${preemptor}, which is more important: it gets another host once it has left`;
+    return no(ERROR_CODES.refused, message, { name, for: preemptor });
   }
   const move = moveOf(vm);
   if (move === undefined) return unchanged();

@@ -19,14 +19,14 @@ const OF_MOVE = { hostId, name: vmNameSchema, uid, index: z.int() } as const;
 
 /** Commands that move VMs between hosts. */
 export const MOVE_COMMANDS = [
-  /** Starts to move a VM off its host. Void if the VM no longer has the assignment from `epoch`. */
+  /** Starts to move a VM off its host. Has no effect if the VM no longer has the assignment from `epoch`. */
   z.strictObject({
     type: z.literal('vmMove'),
     name: vmNameSchema,
     uid,
     epoch,
     cause: moveCauseSchema,
-    /** Only a stopped VM may move without a target, because it needs no room until it starts. */
+    /** Only a stopped VM may move without a target, because it needs no capacity until it starts. */
     targetId: hostId.optional(),
     ifModifiedIndex: z.int().optional(),
     /** The comparison of hosts that led to the target; absent when a user named the target. */
@@ -52,7 +52,7 @@ export const MOVE_COMMANDS = [
     uid,
     index: z.int(),
     failure: z.string().max(256).optional(),
-    /** For a live migration: the runner that it has. */
+    /** For a live migration: the runner that the target has built. */
     runner: since(6, 'omit', z.string().max(512).optional()),
   }),
   /** One of the two hosts of a live migration reports progress, or ends the move with a failure. */
@@ -62,9 +62,12 @@ export const MOVE_COMMANDS = [
     progress: liveProgressSchema.optional(),
     failure: z.string().max(256).optional(),
   }),
-  /** The source of a live migration has let go, and the paused process `pid` on the target has the whole guest. */
+  /**
+   * The source of a live migration has released the guest, and the paused process `pid` on the target has its complete
+   * state.
+   */
   z.strictObject({ type: z.literal('vmHandedOver'), ...OF_MOVE, pid: z.int() }),
-  /** A guest that was handed over goes on, or its process has ended. */
+  /** A guest that was handed over has resumed, or its process has ended (`isLost`). */
   z.strictObject({
     type: z.literal('vmArrived'),
     ...OF_MOVE,

@@ -16,7 +16,7 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { unsettleVolumes, volumesToCopy } from '../volume/volumes.ts';
 import type { MoveCommand } from './commands.ts';
-import { giveUp, loadsWithout, warnOfEndedReplicas, withMove } from './moving.ts';
+import { findMove, giveUp, loadsWithout, warnOfEndedReplicas } from './moving.ts';
 
 const MIB = 1_048_576;
 
@@ -41,7 +41,7 @@ export function startCopying(tx: Transaction, vm: Vm, move: Move, targetId: numb
 
 /** `vmMoveCopying`. */
 export function applyVmMoveCopying(tx: Transaction, command: MoveCommand<'vmMoveCopying'>): Verdict {
-  const found = withMove(tx.state, command);
+  const found = findMove(tx.state, command);
   if (found === undefined) return unchanged();
   const { vm, move } = found;
   if (move.targetId !== command.hostId || move.step !== 'copy') return unchanged();
@@ -55,7 +55,7 @@ export function applyVmMoveCopying(tx: Transaction, command: MoveCommand<'vmMove
 
 /** `vmMoveCopied`. */
 export function applyVmMoveCopied(tx: Transaction, command: MoveCommand<'vmMoveCopied'>, { cluster }: Entry): Verdict {
-  const found = withMove(tx.state, command);
+  const found = findMove(tx.state, command);
   // The move was cancelled in the meantime, so the copies are useless.
   if (found === undefined) return unchanged();
   const { vm, move } = found;

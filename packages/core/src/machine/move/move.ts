@@ -1,6 +1,6 @@
 /**
- * Moves of VMs between hosts. The target reserves room from the beginning. The assignment changes only when the old
- * host confirms that nothing of the VM is left on it.
+ * Applies the commands that move VMs between hosts. The target reserves capacity from the beginning. The assignment
+ * changes only when the old host confirms that nothing of the VM is left on it.
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
@@ -24,12 +24,12 @@ import { withoutHome } from '../vm/data-places.ts';
 import { unsettleVolumes, volumesToCopy } from '../volume/volumes.ts';
 import type { MoveCommand } from './commands.ts';
 import { startCopying } from './copy.ts';
-import { emptying, giveUp, loadsWithout, staysPut, withMove } from './moving.ts';
+import { emptying, findMove, giveUp, loadsWithout, whyMustStay } from './moving.ts';
 import { atItsData, isParked, unparked } from './parked.ts';
 import { failingHosts, withStartOwed } from './starts.ts';
 import { beginStream, failLive, moveMode } from './stream.ts';
 
-const FOR: Readonly<Record<MoveCause, string>> = {
+const CAUSE_TEXTS: Readonly<Record<MoveCause, string>> = {
   drain: 'because its host is drained',
   evacuate: 'because its host is evacuated',
   migrate: 'as asked for',
@@ -50,8 +50,9 @@ function drainRefusal(state: ClusterState, vm: Vm, host: Host, cause: MoveCause)
 }
 
 /**
- * A move that is one of several. With `judge`, it is only checked, against the resource usage that `judge` returns: without
- * the VMs that leave, and with the others on their new host. Once all have passed, each one begins as `judged`.
+ * Marks a move as part of a group that moves together. With `judge`, the move is only checked, against the resource
+ * usage that `judge` returns: without the VMs that leave, and with the others on their new host. Once all moves have
+ * passed, each is begun with `judged`.
  */
 export type Together = { readonly judge: (vm: Vm) => Loads } | 'judged';
 
@@ -87,7 +88,7 @@ function sourceRefusal(
   cause: MoveCause,
   together?: Together,
 ): Verdict | undefined {
-  const stays = staysPut(state, vm, cause);
+  const stays = whyMustStay(state, vm, cause);
   if (stays !== undefined) return refused(vm, `stays on ${source.name}: it ${stays.message}`);
   if (!source.reachable) {
     return refused(vm, `cannot leave ${source.name} cleanly: the host is unreachable. Bring it back first`);
@@ -183,7 +184,7 @@ function recordMove(
   if (step === 'prepare') {
     tx.put({ ...rest, moving });
     const how = mode.live === undefined ? 'it keeps running until that host has built it' : 'it keeps running';
-    const message = `will move from ${source.name} to ${hostNameOf(tx.state, targetId)} ${FOR[cause]}; ${how}`;
+    const message = `will move from ${source.name} to ${hostNameOf(tx.state, targetId)} ${CAUSE_TEXTS[cause]}; ${how}`;
     tx.event(aboutVm(name), 'MovePlanned', message);
   } else {
     leave(tx, { ...rest, moving }, moving);
@@ -195,8 +196,8 @@ function recordMove(
 function leave(tx: Transaction, vm: Vm, move: Move): void {
   const from = hostNameOf(tx.state, vm.assignment?.hostId);
   const to = move.targetId === undefined ? '' : ` to ${hostNameOf(tx.state, move.targetId)}`;
-  const message = `moves off ${from}${to} ${FOR[move.cause]}`;
-  // The adopted files go now. If the move is cancelled after that, the host must build the VM like any other.
+  const message = `moves off ${from}${to} ${CAUSE_TEXTS[move.cause]}`;
+  // The host now deletes the adopted files. If the move is cancelled after that, it must build the VM like any other.
   const { adoptedAt: _, ...ordinary } = vm;
   const owed = withStartOwed(tx.state, inForce(tx.state, 8) ? ordinary : vm, move);
   tx.putVmStatus({ ...owed, moving: { ...move, step: 'leave' } }, { ...vm.status, reason: 'Moving', message });
@@ -230,7 +231,7 @@ export function applyClusterRebalance(tx: Transaction, command: MoveCommand<'clu
 
 /** `vmMoveBuilt`. */
 export function applyVmMoveBuilt(tx: Transaction, command: MoveCommand<'vmMoveBuilt'>): Verdict {
-  const found = withMove(tx.state, command);
+  const found = findMove(tx.state, command);
   if (found === undefined) return unchanged();
   const { vm, move } = found;
   if (move.targetId !== command.hostId || move.step !== 'prepare') return unchanged();
@@ -243,7 +244,7 @@ export function applyVmMoveBuilt(tx: Transaction, command: MoveCommand<'vmMoveBu
   // Another member may have failed during the build. Members whose targets still build count as available:
   // this check runs for each of them later.
   const lacks = sparesSets(move.cause) ? spareBlocker(tx.state, [vm], () => false) : undefined;
-  // The move may have begun before the cluster knew of places.
+  // The move may have begun before the cluster recorded where VMs keep data (`dataPlaces`), so check that now.
   const bound = vm.dataPlaces && boundText(vm);
   const against =
     (bound && `it ${bound}`) ?? lacks?.message ?? failingHosts(tx.state, vm, move.cause).get(command.hostId);
@@ -258,7 +259,7 @@ export function applyVmMoveBuilt(tx: Transaction, command: MoveCommand<'vmMoveBu
 
 /** `vmMoveCancel`. */
 export function applyVmMoveCancel(tx: Transaction, command: MoveCommand<'vmMoveCancel'>): Verdict {
-  const found = withMove(tx.state, command);
+  const found = findMove(tx.state, command);
   // The move is complete, or was cancelled before.
   if (found === undefined) return unchanged();
   if (found.move.live !== undefined) return failLive(tx, found.vm, found.move, command.reason, true);
@@ -266,7 +267,10 @@ export function applyVmMoveCancel(tx: Transaction, command: MoveCommand<'vmMoveC
   return done();
 }
 
-/** The VM has left its host. It goes to its target, waits for another host, or waits until its volumes are copied. */
+/**
+ * Continues a move after the VM has left its host. The VM is assigned to its target, waits for another host, or waits
+ * until its volumes are copied.
+ */
 export function finishMove(tx: Transaction, cluster: Cluster, vm: Vm): Verdict {
   const move = moveOf(vm);
   if (move?.step === 'copy') return unchanged();
@@ -275,21 +279,21 @@ export function finishMove(tx: Transaction, cluster: Cluster, vm: Vm): Verdict {
   }
   const from = hostNameOf(tx.state, vm.assignment?.hostId);
   const waits = vm.power === 'running';
-  const room = displacedBy(vm);
+  const preemptor = displacedBy(vm);
   const status = withoutProcess(vm.status);
   const phase = waits ? 'pending' : 'stopped';
-  const off = `${room === undefined ? `left ${from}` : `was preempted for ${room} on ${from}`}`;
+  const off = `${preemptor === undefined ? `left ${from}` : `was preempted for ${preemptor} on ${from}`}`;
   const isOutgrown = vm.moving?.cause === 'outgrown';
   const message = `${off}${isOutgrown ? ', where it has no room' : ''}${waits ? ', and waits for a host' : ''}`;
-  const reason = isOutgrown ? 'Outgrown' : room === undefined ? 'Moving' : 'Preempted';
+  const reason = isOutgrown ? 'Outgrown' : preemptor === undefined ? 'Moving' : 'Preempted';
   const free = tx.putVmStatus(
     { ...unsettleVolumes(withoutHome(withoutMove(vm))), assignment: null },
     { ...status, phase, reason, message },
   );
   const targetId = move?.targetId;
   const target = targetId === undefined ? undefined : tx.state.host(targetId);
-  if (room !== undefined || target === undefined) {
-    tx.event(aboutVm(vm.name), room === undefined ? 'Moved' : 'Displaced', message);
+  if (preemptor !== undefined || target === undefined) {
+    tx.event(aboutVm(vm.name), preemptor === undefined ? 'Moved' : 'Displaced', message);
     return done();
   }
   const verdict = assign(tx, cluster, free, target, `, off ${from}`, {

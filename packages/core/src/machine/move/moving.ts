@@ -1,4 +1,6 @@
-/** Shared rules for moving VMs: which VMs must stay, what counts where, and how a move is cancelled. */
+/**
+ * Shared rules for moving VMs: which VMs must stay, on which host their resources count, and how a move is cancelled.
+ */
 
 import { type Host, hostZone } from '../../model/host/host.ts';
 import { isLeaving, type Move, type MoveCause, moveOf, moveTargetId, withoutMove } from '../../model/move/move.ts';
@@ -17,7 +19,7 @@ import { liveObstacle } from './obstacles.ts';
 import { dataHostIds, isParked } from './parked.ts';
 
 /** Why a VM must not be moved for this cause, as text to follow its name; undefined when it may. */
-export function staysPut(
+export function whyMustStay(
   state: ClusterState,
   vm: Vm,
   cause: MoveCause,
@@ -83,8 +85,10 @@ export function emptying(state: ClusterState, hostId: number): number {
   return count;
 }
 
-/** The VM that is on exactly this move; undefined when it is not. */
-export function withMove(
+/**
+ * Returns the VM and its move if the VM is still in the move that began at `command.index`, and otherwise undefined.
+ */
+export function findMove(
   state: ClusterState,
   command: { name: string; uid: string; index: number },
 ): { vm: Vm; move: Move } | undefined {
@@ -97,7 +101,8 @@ export function withMove(
 /** Cancels the move of a VM. It stays with its old host, and the target removes what it has built. */
 export function giveUp(tx: Transaction, vm: Vm, reason: string): void {
   if (moveOf(vm)?.wasParked && !vm.deleting) {
-    // Nobody has checked that it may run there.
+    // The VM had no host before the move, and placement has not checked that it may run on the host of its data. So
+    // unassign it again.
     const waits = vm.power === 'running';
     const status = { phase: waits ? 'pending' : 'stopped', reason: waits ? 'StartRequested' : 'NotStarted' } as const;
     tx.putVmStatus(
@@ -110,7 +115,7 @@ export function giveUp(tx: Transaction, vm: Vm, reason: string): void {
 }
 
 /** Cancels every move to a host that leaves the cluster. Call this before the host is deleted. */
-export function giveUpMovesTo(tx: Transaction, host: Host): void {
+export function cancelMovesTo(tx: Transaction, host: Host): void {
   const vms = [...tx.state.vmsMovingTo(host.id)].sort((a, b) => (a.name < b.name ? -1 : 1));
   for (const vm of vms) {
     giveUp(tx, vm, `host ${host.name} has left the cluster`);
@@ -118,11 +123,14 @@ export function giveUpMovesTo(tx: Transaction, host: Host): void {
 }
 
 /** Whether a VM is leaving its host for another reason, so that it need not be moved. */
-export function goesAnyway(vm: Vm): boolean {
+export function isLeavingAnyway(vm: Vm): boolean {
   return vm.deleting || (isLeaving(vm) && moveOf(vm) === undefined);
 }
 
-/** For a VM whose volumes have arrived on another host. A drain has no answer that could tell this. */
+/**
+ * Emits a warning event if a VM gets no more replicas after its volumes have arrived on another host. An event is
+ * needed because a drain has no response that could say so.
+ */
 export function warnOfEndedReplicas(tx: Transaction, before: Vm, after: Vm): void {
   const { state } = tx;
   if (!inForce(state, 7) || replicaPlan(state, before) === undefined || replicaPlan(state, after) !== undefined) return;

@@ -1,4 +1,7 @@
-/** What rules a live migration out. Each reason is a text to follow "because". */
+/**
+ * Finds the obstacles to a live migration. An obstacle is a reason why a VM cannot migrate live, worded to follow
+ * "because".
+ */
 
 import { activeRunner } from '../../model/follow/switching.ts';
 import type { Host } from '../../model/host/host.ts';
@@ -43,7 +46,7 @@ function diskObstacle(state: ClusterState, vm: Vm): string | undefined {
     return `its volume ${mirrored[0].name} is on a mirror, and not all hosts run a build that can migrate those: upgrade them`;
   // The swtpm of a receiver writes its state before the hand-over.
   if (mirrored.some(({ name }) => name === TPM_VOLUME.name)) return 'the state of its TPM is on a mirror';
-  // Such a runner rewrites them at each start.
+  // A runner with the first hardware revision rewrites the UEFI variables at each start.
   if (mirrored.some(({ name }) => name === EFI_VOLUME.name) && hardwareOf(vm) === FIRST_HARDWARE)
     return `its UEFI variables are on a mirror, and its hardware is old: run \`n3xctl vm update ${vm.name} --hardware ${NEWEST_HARDWARE}\``;
   const [place] = vm.dataPlaces ?? [];
@@ -55,8 +58,8 @@ function diskObstacle(state: ClusterState, vm: Vm): string | undefined {
     : undefined;
 }
 
-/** An obstacle that usually passes within seconds. */
-export function passingObstacle(vm: Vm): string | undefined {
+/** Returns a transient obstacle, which usually ends within seconds. */
+export function transientObstacle(vm: Vm): string | undefined {
   const { bootState, reason } = vm.status;
   if (bootState === undefined) return undefined;
   if (vm.status.switching === true) return 'it is switching to another build: wait for that';
@@ -93,7 +96,7 @@ export function isMovable(state: ClusterState, vm: Vm): boolean {
   return (specObstacle(vm.spec) ?? diskObstacle(state, vm)) === undefined;
 }
 
-/** Guests crash when they move between vendors, whatever their CPU model. */
+/** Returns the vendor in a processor's id. Guests crash when they migrate between vendors, whatever their CPU model. */
 export function vendorOf(processor: string): string | undefined {
   return processor.split('-')[0];
 }
@@ -112,7 +115,7 @@ function hasModel({ processor, cpu, flags = [] }: BootState, there: Processor): 
   return isWhole && flags.every((flag) => there.flags?.includes(flag));
 }
 
-/** Why a host cannot repeat the machine that a guest has booted on. */
+/** Why a host cannot reproduce the virtual machine that a guest has booted on. */
 function targetObstacle({ spec }: Vm, booted: BootState, { name, facts }: Host): string | undefined {
   const { processor, cpu } = booted;
   const there = facts?.processor;
@@ -132,7 +135,7 @@ function targetObstacle({ spec }: Vm, booted: BootState, { name, facts }: Host):
   return undefined;
 }
 
-/** Why a host cannot open all mirrors of a VM beside the VM's own host. */
+/** Why a host cannot open all mirrors of a VM while the VM's own host has them open. */
 export function mirrorObstacle(vm: Vm, host: Host): string | undefined {
   const volume = vmVolumes(vm).find((one) => one.mirror !== undefined && !canTakeOver(one, host));
   if (volume === undefined) return undefined;
@@ -141,7 +144,10 @@ export function mirrorObstacle(vm: Vm, host: Host): string | undefined {
     : `its volume ${volume.name} is not mirrored to ${host.name}`;
 }
 
-/** For plans: why a VM that can migrate live restarts on the way to `target`. Empty if that host is not the reason. */
+/**
+ * Returns a note for a plan if a VM could migrate live, but not to `target`, so that it must restart. Otherwise returns
+ * an empty string.
+ */
 export function coldNote(state: ClusterState, vm: Vm | undefined, target: Host | undefined): string {
   const why = vm === undefined || liveObstacle(state, vm) !== undefined ? undefined : liveObstacle(state, vm, target);
   return why === undefined ? '' : `migrates offline, because ${why}`;
@@ -153,7 +159,7 @@ export function liveObstacle(state: ClusterState, vm: Vm, target?: Host): string
   return (
     specObstacle(vm.spec) ??
     diskObstacle(state, vm) ??
-    passingObstacle(vm) ??
+    transientObstacle(vm) ??
     processObstacle(vm) ??
     (bootState && target && (mirrorObstacle(vm, target) ?? targetObstacle(vm, bootState, target)))
   );

@@ -1,6 +1,7 @@
 /**
- * Parked VMs: they have data on a host, but no assignment. A restore leaves a stopped VM so, and one that does not fit. For
- * a move, such a VM is assigned to the host of its data as a leaving VM, which never starts there. Since command format 8.
+ * Lets parked VMs move. A VM is parked if it has data on a host but no assignment. A restore leaves a VM parked if it
+ * stays stopped or does not fit. For a move, the VM is assigned to the host of its data as a leaving VM, which never
+ * starts there. Needs command format 8.
  */
 import type { Host } from '../../model/host/host.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
@@ -14,14 +15,17 @@ export function dataHostIds(vm: Vm): number[] {
   return [...new Set([...ofVolumes, ...(vm.home !== undefined && isHostBound(vm) ? [vm.home.hostId] : [])])];
 }
 
-/** Whether the state has this VM without a host, whatever {@link atItsData} has made of it. */
+/**
+ * Whether the stored VM has no assignment. This ignores the assignment that {@link atItsData} may have given to the
+ * argument.
+ */
 export function isParked(state: ClusterState, { name }: Vm): boolean {
   return state.vm(name)?.assignment === null;
 }
 
 /**
- * A VM as a move sees it. A parked one is on the host of its data, and its epoch is the index since which that is there.
- * Any other VM stays as it is.
+ * Returns a VM as a move sees it. A parked VM appears assigned to the host of its data, and its epoch is the index at
+ * which the data arrived there. Any other VM is returned unchanged.
  */
 export function atItsData(state: ClusterState, vm: Vm): Vm {
   const [hostId] = vm.assignment === null && inForce(state, 8) ? dataHostIds(vm) : [];
@@ -30,7 +34,10 @@ export function atItsData(state: ClusterState, vm: Vm): Vm {
   return { ...vm, assignment: { hostId, epoch } };
 }
 
-/** The VMs that must leave a host before it is drained, each as {@link atItsData} has it. In no particular order. */
+/**
+ * Returns the VMs that must leave a host before it is drained, in no particular order. Parked VMs appear as
+ * {@link atItsData} returns them.
+ */
 export function vmsToDrain(state: ClusterState, { id, reachable }: Host): Vm[] {
   const parked = [...(inForce(state, 8) ? state.indexes.unassignedWithData : [])]
     .flatMap((name) => state.vm(name) ?? [])
@@ -40,7 +47,10 @@ export function vmsToDrain(state: ClusterState, { id, reachable }: Host): Vm[] {
   return [...state.vmsOnHost(id), ...parked.map((vm) => atItsData(state, vm))];
 }
 
-/** A parked VM as the entry at `index` stores it for its move off `host`. The host ends any process that it has left. */
+/**
+ * Returns a parked VM assigned to `host`, as the entry at `index` stores it for its move off that host. The host stops
+ * any process of the VM that is left.
+ */
 export function unparked(vm: Vm, host: Host, index: number): Vm {
   const { takenFrom: _taken, leaseEndedAtMs: _ended, formerGraceSeconds: _grace, ...rest } = vm;
   const place = { hostId: host.id, host: host.name, since: index };

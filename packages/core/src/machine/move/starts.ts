@@ -1,6 +1,7 @@
 /**
- * VMs that ran until a drain, an evacuation or a rebalancing stopped them, and that have not started since. Their drain
- * is not over, and a host on which they fail gets no other running VM. Since command format 6.
+ * Tracks unstarted VMs: those that ran until a drain, an evacuation or a rebalancing stopped them, and that have not
+ * started since. A drain is not over until they have started, and a host on which they fail gets no other running VM.
+ * Needs command format 6.
  */
 import type { Move, MoveCause } from '../../model/move/move.ts';
 import type { Vm, VmStatus } from '../../model/vm/vm.ts';
@@ -13,13 +14,19 @@ function hasProcess({ pid, phase }: VmStatus): boolean {
   return pid !== undefined || phase === 'running' || phase === 'unhealthy';
 }
 
-/** The VM as it is stored when its host is told to stop it for `move`. */
+/**
+ * Returns the VM with `stoppedOn` set if `move` stops its running guest, so that the cluster waits for its next start.
+ * A migration that a user has asked for does not count.
+ */
 export function withStartOwed(state: ClusterState, vm: Vm, { cause }: Move): Vm {
   if (!inForce(state, 6) || cause === 'migrate' || vm.power !== 'running' || !hasProcess(vm.status)) return vm;
   return vm.assignment === null ? vm : { ...vm, stoppedOn: vm.assignment.hostId };
 }
 
-/** The VM after its host has reported `status`. A guest that has exited or halted also counts as started. */
+/**
+ * Returns the VM with `stoppedOn` cleared if `status` shows that it has started, or if it should no longer run. A guest
+ * that has exited or halted also counts as started.
+ */
 export function withStartSeen(vm: Vm, status: VmStatus): Vm {
   if (vm.stoppedOn === undefined) return vm;
   const hasEnded = status.reason === 'Exited' || status.halt !== undefined;
@@ -41,7 +48,9 @@ export function unstartedFrom(state: ClusterState, hostId: number): Vm[] {
   return unstartedVms(state).filter(({ stoppedOn }) => stoppedOn === hostId);
 }
 
-/** Where and why such a VM does not start, as text to follow its name; undefined while it is on its way. */
+/**
+ * Where and why an unstarted VM does not start, worded to follow its name. Undefined while it is still making progress.
+ */
 export function startProblem(state: ClusterState, vm: Vm): string | undefined {
   const host = state.host(vm.assignment?.hostId);
   const { phase, reason, message } = effectiveStatus(vm, host);

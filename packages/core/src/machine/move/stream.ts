@@ -1,6 +1,7 @@
 /**
- * The log's part of a live migration. Exactly one entry ends the step `stream`: the hand-over, or anything else that ends the
- * move. Hosts let a paused guest go on only after they have applied that entry.
+ * Applies the commands of a live migration. The stream is the step that copies the running guest to the target. Exactly
+ * one log entry ends that step: the hand-over, or anything else that ends the move. Hosts resume a paused guest only
+ * after they have applied that entry.
  */
 
 import { assert } from '../../base/assert.ts';
@@ -21,18 +22,21 @@ import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, unchanged, type Verdict } from '../verdict.ts';
 import type { MoveCommand } from './commands.ts';
-import { giveUp, loadsWithout, warnOfEndedReplicas, withMove } from './moving.ts';
+import { findMove, giveUp, loadsWithout, warnOfEndedReplicas } from './moving.ts';
 import { liveObstacle, mirrorObstacle } from './obstacles.ts';
 import { withStartOwed, withStartSeen } from './starts.ts';
 
-/** Whether a move is live or cold. `only` beside `whyCold` means that it must be live but cannot, so it must not begin. */
+/**
+ * Decides whether a move is live or offline. If the result has both `only` and `whyCold`, the move must be live but
+ * cannot be, so it must not begin.
+ */
 export function moveMode(
   state: ClusterState,
   vm: Vm,
   [source, target]: readonly [Host, Host | undefined],
   { cause, way, mibPerSecond }: Pick<MoveCommand<'vmMove'>, 'cause' | 'way' | 'mibPerSecond'>,
 ): Pick<Move, 'live' | 'whyCold'> & { readonly only?: true } {
-  // Balance is not worth the downtime of a copy.
+  // A rebalancing is not worth the downtime of copying volumes, so it moves a VM with data only live.
   const only = way === 'live' || (cause === 'rebalance' && !isDisposable(vm)) ? ({ only: true } as const) : undefined;
   if (!inForce(state, 6) || way === 'cold' || cause === 'evacuate' || (vm.power !== 'running' && !only)) return {};
   const { liveIndex = 0, isUnfit } = vm.moveFailure ?? {};
@@ -42,7 +46,10 @@ export function moveMode(
   return { live: { ...only, ...(mibPerSecond && { mibPerSecond }) } };
 }
 
-/** Whether the stream must wait. A snapshot pauses its guest, and would let it go on after a hand-over. */
+/**
+ * Whether the stream must wait for an earlier arrival or for a pending snapshot. A snapshot pauses the guest, and would
+ * resume it on the source after the hand-over.
+ */
 export function streamWaits(state: ClusterState, vm: Vm): boolean {
   return isArriving(vm) || vmVolumes(vm).some((volume) => snapshotsOf(state, volume).some(isPending));
 }
@@ -55,7 +62,10 @@ export function failLive(tx: Transaction, vm: Vm, { index, targetId = 0 }: Move,
   return done();
 }
 
-/** The target has `runner`, and is ready. If the VM has changed meanwhile, the move goes on as a cold one, or ends. */
+/**
+ * Starts the stream once the target is ready with `runner`. If a live migration is no longer possible, the move
+ * continues offline, or ends if it must be live.
+ */
 export function beginStream(tx: Transaction, vm: Vm, move: Move, runner: string | undefined): Verdict {
   if (streamWaits(tx.state, vm)) return unchanged();
   const target = tx.state.host(move.targetId);
@@ -72,7 +82,7 @@ export function beginStream(tx: Transaction, vm: Vm, move: Move, runner: string 
 /** `vmMoveStreaming`. */
 export function applyVmMoveStreaming(tx: Transaction, command: MoveCommand<'vmMoveStreaming'>): Verdict {
   const { hostId, progress, failure } = command;
-  const { vm, move } = withMove(tx.state, command) ?? {};
+  const { vm, move } = findMove(tx.state, command) ?? {};
   if (vm === undefined || move?.step !== 'stream') return unchanged();
   if (hostId !== move.targetId && hostId !== vm.assignment?.hostId) return unchanged();
   if (failure !== undefined) return failLive(tx, vm, move, failure);
@@ -82,11 +92,11 @@ export function applyVmMoveStreaming(tx: Transaction, command: MoveCommand<'vmMo
 }
 
 /**
- * `vmHandedOver`. The index of the move becomes the VM's epoch. The receiver and its copies have had that stamp from their
- * beginning, so the guest waits for no further write.
+ * Applies `vmHandedOver`. The index of the move becomes the VM's epoch. The receiving process and its copies of the
+ * volumes have carried that epoch from the start, so the guest need not wait for another write before it resumes.
  */
 export function applyVmHandedOver(tx: Transaction, command: MoveCommand<'vmHandedOver'>, { cluster }: Entry): Verdict {
-  const { vm, move } = withMove(tx.state, command) ?? {};
+  const { vm, move } = findMove(tx.state, command) ?? {};
   const target = tx.state.host(command.hostId);
   if (vm === undefined || move?.step !== 'stream' || target === undefined || target.id !== move.targetId)
     return unchanged();
@@ -142,8 +152,8 @@ export function applyVmArrived(tx: Transaction, command: MoveCommand<'vmArrived'
 }
 
 /**
- * Ends the streams of VMs that the entry has stopped, restarted, changed or deleted, or whose target it has marked as
- * behind. It follows every command.
+ * Aborts the live migrations of VMs that this log entry has stopped, restarted, changed or deleted, or whose mirror on
+ * the target it has marked as behind. Runs after every command.
  */
 export function settleStreams(tx: Transaction): void {
   if (tx.state.indexes.moving.size === 0) return;

@@ -13,8 +13,8 @@ import { beginMove } from './move.ts';
 import { emptying } from './moving.ts';
 
 /**
- * Resource usage as one VM of `group` sees it on the new host, with the others there too. All of them are on `sourceId`
- * now.
+ * Returns a function that gives, for one VM of `group`, the resource usage as if the group had left `sourceId` and its
+ * other VMs were already on `targetId`.
  */
 export function loadsBeside(
   state: ClusterState,
@@ -37,7 +37,10 @@ export function loadsBeside(
     );
 }
 
-/** `vmMoveTogether`. All VMs may go or none does. After that, each one is built and leaves on its own. */
+/**
+ * Applies `vmMoveTogether`. Either all moves begin, or none does. After that, each VM is built and leaves
+ * independently.
+ */
 export function applyVmMoveTogether(
   tx: Transaction,
   { moves, cause, targetId, way, mibPerSecond }: MoveCommand<'vmMoveTogether'>,

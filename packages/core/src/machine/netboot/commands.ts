@@ -11,7 +11,10 @@ const { name, hostId } = installFields;
 
 const installReportSchema = z.discriminatedUnion('step', [
   z.strictObject({ step: z.literal('ready'), built: builtInstallSchema }),
-  /** The installer asks to write. If it has missed the answer, it asks again, and gets another token. */
+  /**
+   * The installer asks for permission to write to the disks, which comes with a join token. If it has missed the
+   * answer, it asks again, and gets another token.
+   */
   tokenSchema.pick({ id: true, secretHash: true }).extend({ step: z.literal('writing') }),
   z.strictObject({ step: z.literal('installed') }),
   z.strictObject({ step: z.literal('failed'), message: z.string().max(1024) }),
@@ -34,9 +37,9 @@ export const NETBOOT_COMMANDS = [
   z.strictObject({ type: z.literal('installAccept'), ...installFields, machine: bareMachineSchema }),
   z.strictObject({ type: z.literal('installCancel'), name }),
   z.strictObject({ type: z.literal('installReport'), name, createdIndex: z.int(), report: installReportSchema }),
-  /** A netboot host has armed its guard, and wants its new system at the next boot. */
+  /** A netboot host has armed its rollback guard, and wants its new system at the next boot. */
   z.strictObject({ type: z.literal('bootTrialAsk'), hostId, token: z.int() }),
-  /** A boot server may send that system only if this command succeeds. */
+  /** Uses up the trial boot. A boot server may send the new system only if this command succeeds. */
   z.strictObject({ type: z.literal('bootTrialUse'), hostId, token: z.int() }),
 ] as const;
 

@@ -1,6 +1,7 @@
 /**
- * Which disks an install may touch. `apply` asks at the `accept`, and the installer asks again just before it writes.
- * disko asks nothing. It finds partitions by their labels, and destroys the whole pool of a disk that it wipes.
+ * Decides which disks an install may touch. `apply` checks this when a machine is accepted, and the installer checks
+ * again just before it writes. The partitioning tool, disko, checks nothing: it finds partitions by their labels, and
+ * destroys the whole pool of a disk that it wipes.
  */
 
 import { ERROR_CODES, type ErrorBody } from '../../base/errors.ts';
@@ -9,7 +10,7 @@ import { disksText, diskText } from '../../model/host/hardware-text.ts';
 import type { Install } from '../../model/netboot/install.ts';
 import { roughSizeMib } from '../../model/quantity.ts';
 
-/** No host fits on less. The install would fail only after the wipe. */
+/** The minimum size of a disk in MiB. No host fits on less, and the install would fail only after the wipe. */
 const SMALLEST_MIB = 4_096;
 
 type Asked = Pick<Install, 'layout' | 'wipe'>;
@@ -25,6 +26,7 @@ function advice(machine: BareMachine, { layout }: Asked): string {
   return `write ${flags.join(' ')}. The machine has ${disksText(machine)}`;
 }
 
+/** Matches the layout's disks to the machine's by the serial numbers that the user has chosen to wipe. */
 function bySerial(machine: BareMachine, asked: Asked): DiskChoice {
   const disks = new Map<string, BareDisk>();
   const wrong = (what: string) => invalid(`${what}: ${advice(machine, asked)}`);
@@ -43,6 +45,7 @@ function bySerial(machine: BareMachine, asked: Asked): DiskChoice {
   return missing === undefined ? { disks } : wrong(`the layout also needs a disk "${missing}"`);
 }
 
+/** Matches the layout's disks to the machine's by their partition labels, for an install that wipes nothing. */
 function byLabel(machine: BareMachine, asked: Asked): DiskChoice {
   const disks = new Map<string, BareDisk>();
   for (const [name, labels] of Object.entries(asked.layout.disks)) {

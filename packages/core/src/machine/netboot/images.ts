@@ -1,4 +1,7 @@
-/** The rules of boot images, and of the servers that hold them. */
+/**
+ * Manages boot images, which boot servers build and send to machines that boot from the network. An image boots either
+ * a host's system or an installer. During a discovery, unknown machines get an installer.
+ */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host/host.ts';
@@ -17,7 +20,7 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import type { NetbootCommand } from './commands.ts';
 
-/** Whether a host serves netboot. An agent must not choose the code of other machines. */
+/** Whether a host is a boot server. An agent never is, because it must not choose the code that other machines run. */
 export function isBootServer({ facts, settings, membership }: Host): boolean {
   const isMember = membership === 'voter' || membership === 'learner';
   return isMember && settings.role !== 'agent' && facts?.features.includes(NETBOOT) === true;
@@ -64,15 +67,18 @@ export function installersOf(state: ClusterState): BootImage[] {
     .sort((a, b) => b.askedIndex - a.askedIndex);
 }
 
-/** Whether unknown machines get this image at that wall clock, once it is built. */
+/** Whether unknown machines get this installer at the wall-clock time `wallMs`, provided that it is built. */
 export function isDiscovering({ discovery, createdAtMs }: BootImage, wallMs: number): boolean {
-  // A build that succeeds only after days must not surprise anybody.
+  // Wait at most a day for the first build, so that a late build does not start a discovery that nobody expects.
   if (discovery?.untilMs === undefined) return discovery !== undefined && wallMs < createdAtMs + 86_400_000;
-  // A clock that was set far back must not open it again.
+  // A clock that was set far back must not reopen the discovery.
   return wallMs < discovery.untilMs && wallMs > discovery.untilMs - discovery.forMs - 3_600_000;
 }
 
-function ask(tx: Transaction, image: Omit<BootImage, 'kind' | 'createdAtMs' | 'modifiedIndex' | 'askedIndex'>): void {
+function requestImage(
+  tx: Transaction,
+  image: Omit<BootImage, 'kind' | 'createdAtMs' | 'modifiedIndex' | 'askedIndex'>,
+): void {
   tx.put<BootImage>({
     kind: 'bootimage',
     createdAtMs: tx.atMs,
@@ -82,13 +88,13 @@ function ask(tx: Transaction, image: Omit<BootImage, 'kind' | 'createdAtMs' | 'm
   });
 }
 
-/** Has all boot servers build the image of a system. Those with a failure try again. */
+/** Asks all boot servers to build the image of a system. Servers whose build has failed try again. */
 export function wantImage(tx: Transaction, toplevel: string, flake: string, configurations: string[]): void {
   const name = bootImageName(toplevel);
   const before = tx.state.table('bootimage').get(name);
   const holders = before?.holders.filter(({ built }) => built) ?? [];
   if (before?.flake !== flake || holders.length < before.holders.length)
-    ask(tx, { name, toplevel, flake, configurations, holders });
+    requestImage(tx, { name, toplevel, flake, configurations, holders });
 }
 
 /** Deletes the images of systems that no host can be asked to boot. */
@@ -113,7 +119,7 @@ export function applyDiscoveryStart(tx: Transaction, command: NetbootCommand<'di
     return no(ERROR_CODES.refused, `the name ${name} is reserved: rename the installer`);
   const others = installersOf(tx.state).filter((one) => one.name !== name);
   for (const old of others.slice(INSTALLERS_MAX - 1)) tx.delete(old);
-  ask(tx, { name, flake: locked, configurations: [name], discovery: { flake, forMs }, holders: [] });
+  requestImage(tx, { name, flake: locked, configurations: [name], discovery: { flake, forMs }, holders: [] });
   tx.event({ kind: 'bootimage', name }, 'DiscoveryStarted', `unknown machines get it, from ${locked}`);
   return done();
 }

@@ -1,4 +1,7 @@
-/** Installs, from `host accept` to the join. */
+/**
+ * Applies the commands about installs. An install puts NixOS on a bare machine, and lasts from `host accept` until that
+ * machine joins as a host.
+ */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { firstFew } from '../../base/first-few.ts';
@@ -18,14 +21,14 @@ import type { InstallReport, NetbootCommand } from './commands.ts';
 import { chooseDisks } from './disks.ts';
 import { sweepImages, wantImage, whyNotServed } from './images.ts';
 
-/** Lifetime in ms of an install's token. It is of no use to another key. */
+/** Lifetime in ms of an install's join token. Only the accepted machine's key can use the token. */
 const TOKEN_MS = 7 * 86_400_000;
 /** Maximum number of tokens of one install. */
 const TOKENS_MAX = 16;
 
 type Accept = NetbootCommand<'installAccept'>;
 
-/** The install of a key. */
+/** Returns the install of the machine with this peer key. */
 export function installOfPeer(state: ClusterState, peerId: string): Install | undefined {
   for (const install of state.table('install').all()) if (install.peerId === peerId) return install;
   return undefined;
@@ -36,6 +39,7 @@ export function installBlocker(state: ClusterState, { layout, built, step }: Ins
   return step === 'ready' && layout.netboots && built !== undefined ? whyNotServed(state, built.toplevel) : undefined;
 }
 
+/** Why the configuration does not suit the machine, or undefined if it does. */
 function whyUnfit({ name, layout, machine, files }: Accept): string | undefined {
   if (layout.system !== machine.system)
     return `the configuration is for ${layout.system}, and the machine is ${machine.system}: choose another class`;
@@ -51,8 +55,8 @@ function whyUnfit({ name, layout, machine, files }: Accept): string | undefined 
   );
 }
 
-/** Members report the ids of their disks. */
-function whyOfMember(state: ClusterState, disk: BareDisk): string | undefined {
+/** Returns a message if the disk belongs to a member of the cluster. Members report the ids of their disks. */
+function memberDiskProblem(state: ClusterState, disk: BareDisk): string | undefined {
   const host = [...state.hosts()].find(({ facts }) =>
     facts?.hardware?.disks.some(({ uuid }) => uuid && uuid === disk.uuid),
   );
@@ -78,11 +82,14 @@ function acceptRefusal(state: ClusterState, command: Accept): Verdict | undefine
   if (missing !== undefined) return notFound('secret', missing, `create it with \`n3xctl secret set ${missing}\``);
   const choice = chooseDisks(machine, command);
   if ('error' in choice) return { ok: false, error: choice.error };
-  const [taken] = [...choice.disks.values()].flatMap((disk) => whyOfMember(state, disk) ?? []);
+  const [taken] = [...choice.disks.values()].flatMap((disk) => memberDiskProblem(state, disk) ?? []);
   return taken === undefined ? undefined : no(ERROR_CODES.refused, taken, { name });
 }
 
-/** An install has a token for each request to write. The log does not know which answer has arrived. */
+/**
+ * Returns the unused join tokens of an install. It has one for each request to write, because the cluster cannot know
+ * which answer has reached the installer.
+ */
 function unusedTokens(state: ClusterState, { peerId }: Install): Token[] {
   return [...state.table('token').all()].filter(({ forPeer, usedBy }) => forPeer === peerId && usedBy === undefined);
 }
@@ -140,7 +147,10 @@ function fail(tx: Transaction, install: Install, why: string): Verdict {
   return done();
 }
 
-/** Only a result with the value `tokenId` allows it. */
+/**
+ * Lets the installer write to the disks, and creates its join token. The installer may write only if the result
+ * contains `tokenId`.
+ */
 function allowWriting(
   tx: Transaction,
   install: Install,
@@ -174,7 +184,7 @@ export function applyInstallReport(tx: Transaction, command: NetbootCommand<'ins
     case 'writing':
       return allowWriting(tx, install, report);
     case 'installed':
-      // An installer that counted as gone may have been only cut off.
+      // Accept this even after a failure: an installer that seemed gone may only have been disconnected.
       if (!install.hasWritten || install.step === 'installed') return unchanged();
       tx.put({ ...install, ...report, message: '' });
       tx.event({ kind: 'install', name }, 'Installed', 'its machine reboots, and joins');
@@ -184,7 +194,10 @@ export function applyInstallReport(tx: Transaction, command: NetbootCommand<'ins
   }
 }
 
-/** Ends the install of a host that joins with this token. Returns what the host keeps of it. */
+/**
+ * Ends the install of a host that joins with this token. Returns the fields that the host's record inherits from the
+ * install.
+ */
 export function finishInstall(
   tx: Transaction,
   { forName = '' }: Token,
@@ -196,7 +209,7 @@ export function finishInstall(
   tx.delete(install);
   for (const name of new Set(Object.values(install.files))) {
     const secret = tx.state.table('secret').get(name);
-    // So it counts as exposed when that host is removed.
+    // Record that the host has the secret, so that the secret counts as exposed when the host is removed.
     if (secret !== undefined) tx.put({ ...secret, toldHostIds: [...secret.toldHostIds, hostId] });
   }
   const { layout, built, macs } = install;

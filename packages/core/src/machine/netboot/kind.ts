@@ -1,4 +1,4 @@
-/** Installs and boot images. */
+/** Registers the commands about installs and boot images with the state machine, and checks their invariants. */
 
 import { bootImageName } from '../../model/netboot/boot-image.ts';
 import { kind } from '../kind.ts';

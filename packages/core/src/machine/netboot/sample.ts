@@ -20,7 +20,7 @@ export function sampleStorePath(digit: number): string {
   return `/nix/store/${String(digit).repeat(32)}-sample`;
 }
 
-/** Its build. */
+/** The build of the sample layout. */
 export const SAMPLE_INSTALL: BuiltInstall = {
   toplevel: sampleStorePath(1),
   wipe: sampleStorePath(8),

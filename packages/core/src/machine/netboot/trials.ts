@@ -1,6 +1,7 @@
 /**
- * The log as the boot loader of netboot hosts. A new system is sent at most once, and becomes the default only when its
- * host has kept it. So a panic, a power cut or a non-member's request all lead back to the previous system.
+ * Manages the trial boots of netboot hosts, for which the log acts as the boot loader. In a trial, a new system is sent
+ * at most once, and becomes the default only when the host has kept it. So a panic, a power cut or a boot request from
+ * a non-member all lead back to the previous system.
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
@@ -17,7 +18,7 @@ import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import type { NetbootCommand } from './commands.ts';
 import { isBootServer, servingOf, wantImage, whyNotServed } from './images.ts';
 
-/** A host has built its new system. The boot servers build its image. */
+/** Asks the boot servers for the image of the system `to`, which a netboot host has just built in a rollout. */
 export function wantTrialImage(tx: Transaction, { locked, spec }: Rollout, hostId: number, to: string): void {
   const host = tx.state.host(hostId);
   const flake = locked ?? spec.flake;
@@ -46,12 +47,16 @@ export function netbootBlocker(state: ClusterState, rollout: Rollout, host: Host
   return to === toplevel ? undefined : whyNotServed(state, to);
 }
 
+/** Returns the rollout record of a host that is switching systems under this token. */
 function turnOf(state: ClusterState, hostId: number, token: number): RolloutHost | undefined {
   const all = [...state.table('rollout').all()].map((rollout) => hostOf(state, rollout, hostId));
   return all.find((one) => one?.token === token && one.step === 'switching');
 }
 
-/** The system that a host gets once, with the token of its turn. */
+/**
+ * Returns the new system that a host gets for its next boot only, with the token of its turn in the rollout. Undefined
+ * if no trial is waiting.
+ */
 export function dueTrial(state: ClusterState, { id, netboot }: Host): { token: number; to: string } | undefined {
   if (netboot?.trial?.isUsed !== false) return undefined;
   const { token } = netboot.trial;
@@ -78,7 +83,7 @@ export function applyBootTrialUse(tx: Transaction, { hostId, token }: NetbootCom
   return done();
 }
 
-/** A host has ended its turn. */
+/** Ends a host's trial boot at the end of its turn in a rollout. With `isKept`, the new system becomes its default. */
 export function endTrial(tx: Transaction, { hostId, to }: RolloutHost, isKept: boolean): void {
   const host = tx.state.host(hostId);
   if (host?.netboot === undefined || to === undefined) return;

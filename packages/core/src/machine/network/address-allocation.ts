@@ -64,7 +64,10 @@ class Draft {
     return this.#mine.has(address) || this.#state.indexes.addressUser(address) !== undefined;
   }
 
-  /** Lets the VM keep an address that it owns. False if another of its interfaces has it by now. */
+  /**
+   * Lets the VM keep an address that it owns. Returns false if this draft has already given it to another of the VM's
+   * interfaces.
+   */
   keep(address: string): boolean {
     if (this.#mine.has(address)) return false;
     this.#mine.add(address);
@@ -163,13 +166,13 @@ class Draft {
   }
 }
 
-function given(network: Network, address: string, plan: SubnetPlan): AllocatedIp {
+function allocatedIp(network: Network, address: string, plan: SubnetPlan): AllocatedIp {
   const { family, prefix } = plan.subnet;
   const gateway = network.spec[family]?.gateway;
   return { address, prefix, ...(gateway === undefined ? {} : { gateway }) };
 }
 
-function full(network: Network, family: Family, vm: string): Verdict {
+function networkFullRefusal(network: Network, family: Family, vm: string): Verdict {
   const { name, spec } = network;
   const held = heldCount(network);
   const version = family === 'ipv4' ? 'IPv4' : 'IPv6';
@@ -180,7 +183,9 @@ function full(network: Network, family: Family, vm: string): Verdict {
   return no(ERROR_CODES.refused, message, { kind: 'network', name, vm, held });
 }
 
-/** The way out if a network does not exist. Users of other tools give the name of a bridge. */
+/**
+ * Returns advice for a network name that does not exist. Users of other tools often give the name of a bridge instead.
+ */
 export function unknownNetworkHint(state: ClusterState, name: string): string {
   const bridged = [...state.table('network').all()].filter(({ spec }) => spec.link?.bridge === name);
   const meant = bridged.find(({ spec }) => vlansOf(spec.link ?? {}).length === 0)?.name;
@@ -189,7 +194,10 @@ export function unknownNetworkHint(state: ClusterState, name: string): string {
   return '`n3xctl network list` shows those that do';
 }
 
-/** `own` gives an address that the VM has already, for a version of IP. */
+/**
+ * Allocates the addresses of one interface, or returns a refusal. `own` returns an address of the given IP version that
+ * the VM already has.
+ */
 function addressFor(
   draft: Draft,
   state: ClusterState,
@@ -219,9 +227,9 @@ function addressFor(
     }
     const address =
       own(family) ?? (asked === undefined ? draft.next(network, family, plan) : draft.byRequest(network, asked, plan));
-    if (address === undefined) return full(network, family, vm);
+    if (address === undefined) return networkFullRefusal(network, family, vm);
     if (typeof address !== 'string') return address;
-    ips[family] = given(network, address, plan);
+    ips[family] = allocatedIp(network, address, plan);
   }
   const mtu = mtuOf(first.spec);
   // The host answers for all names of the cluster.
@@ -290,7 +298,7 @@ export function redraftAddresses(
     };
     const given = addressFor(draft, state, vm.name, wanted, own);
     if ('ok' in given) return { ok: false, refusal: given };
-    // It also keeps the gateway and the name servers that its guest knows.
+    // An interface with unchanged addresses also keeps the gateway and the name servers that its guest knows.
     const stays = before !== undefined && allocatedTexts([before]).join() === allocatedTexts([given]).join();
     addresses.push(stays ? { ...before, position } : given);
   }
@@ -299,11 +307,14 @@ export function redraftAddresses(
   return { ok: true, draft: { addresses, networks: draft.networks, taken: draft.taken }, former };
 }
 
-/** Gives hosts addresses on a network, as far as there are any. The network in the result has them. */
+/**
+ * Allocates an address on a network for each of these hosts, as long as addresses are free. The network in the result
+ * includes them.
+ */
 export function draftHosts(state: ClusterState, network: Network, ids: readonly number[]): AddressDraft {
   const draft = new Draft(state, '');
   const hosts = [...(network.hosts ?? [])];
-  // The draft knows how far addresses have been given out, once it has given one.
+  // After its first allocation, the draft holds the network with the updated `last` address.
   const now = (): Network => draft.networks[0] ?? network;
   for (const id of ids) {
     const host: HostAddress = { id };

@@ -1,4 +1,7 @@
-/** Networks on a bridge of the hosts. A router gives out their addresses, and hosts report what they see of that. */
+/**
+ * Rules for networks on an existing bridge of the hosts. The user's router assigns their addresses, and hosts report
+ * the addresses that they see guests use.
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { bridgeProblem, vlansOf } from '../../model/network/bridge.ts';
 import { contains, parseRange } from '../../model/network/ip.ts';
@@ -11,7 +14,8 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import type { NetworkCommand } from './commands.ts';
 
-const NO_MACHINE = ['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.0/3'].flatMap(
+/** The address ranges that no guest can have: unspecified, loopback, link-local, multicast and reserved. */
+const RESERVED_RANGES = ['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.0/3'].flatMap(
   (one) => parseRange(one) ?? [],
 );
 
@@ -19,13 +23,16 @@ function bridgeOf(state: ClusterState, network = ''): string | undefined {
   return state.table('network').get(network)?.spec.link?.bridge;
 }
 
-/** Linux gives the frames of a VLAN to the link that n3x makes for it on a trunk, and not to the bridge above that trunk. */
+/**
+ * Whether a VLAN network would take its VLAN away from a bridged network. Linux delivers the frames of a VLAN to the
+ * link that n3x creates for it on a trunk, and not to the bridge above that trunk.
+ */
 function takesVlan(state: ClusterState, { vlan = 0, bridge }: NetworkLink, bridged: NetworkLink): boolean {
   if (bridge !== undefined || bridged.bridge === undefined || !vlansOf(bridged).includes(vlan)) return false;
   return [...state.hosts()].some(({ facts }) => facts?.trunk !== undefined && facts.trunk.name !== bridged.bridge);
 }
 
-/** Why a network cannot have this link beside another network with that one. Trunks may share their VLANs. */
+/** Why a network cannot have `link` while another network has `other`. Networks that are trunks may share VLANs. */
 function clashOf(state: ClusterState, link: NetworkLink, other: NetworkLink): string | undefined {
   const { bridge, vlan, trunk } = link;
   if (takesVlan(state, other, link)) return `has VLAN ${other.vlan} on the hosts' trunks. Use another VLAN`;
@@ -75,7 +82,7 @@ export function bridgeRefusal(state: ClusterState, name: string, { link }: Netwo
   return no(ERROR_CODES.refused, message, { kind: 'network', name });
 }
 
-/** Refuses an interface that names such a network, and wants another way to it or a certain address. */
+/** Refuses an interface on a bridged network unless it is a plain tap without a requested address. */
 export function bridgedRefusal(state: ClusterState, name: string, spec: VmSpec): Verdict | undefined {
   for (const { position, network, ipv4, ipv6 } of wantedAddresses(spec)) {
     if (bridgeOf(state, network) === undefined) continue;
@@ -91,7 +98,10 @@ export function bridgedRefusal(state: ClusterState, name: string, spec: VmSpec):
   return undefined;
 }
 
-/** The interfaces that get their addresses from n3x. Before command format 7, only the others can change. */
+/**
+ * Returns the interfaces that get their addresses from n3x, and not from a router. Before command format 7, only
+ * interfaces on bridged networks can change.
+ */
 export function assignedAddresses(state: ClusterState, spec: VmSpec): WantedAddress[] {
   return wantedAddresses(spec).filter(({ network }) => bridgeOf(state, network) === undefined);
 }
@@ -107,7 +117,7 @@ export function withSeen({ seenAddresses: _, ...vm }: Vm, seen: readonly SeenAdd
 /** Whether a guest on a bridge can have this address. Hosts connect to it, so it must not lead into the cluster. */
 export function mayBeGuest(state: ClusterState, address: string): boolean {
   const range = parseRange(address);
-  if (range === undefined || NO_MACHINE.some((one) => contains(one, range))) return false;
+  if (range === undefined || RESERVED_RANGES.some((one) => contains(one, range))) return false;
   if (address === state.cluster?.settings.address || state.indexes.addressUser(address) !== undefined) return false;
   return ![...state.hosts()].some(({ addresses }) => addresses.some((one) => one.split('/')[2] === address));
 }

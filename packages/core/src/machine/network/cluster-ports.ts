@@ -1,4 +1,7 @@
-/** Ports of the cluster's address. A VM or a set claims one with its spec, until that changes or it is gone. */
+/**
+ * Checks the claims on ports of the cluster's virtual IP. A VM or a set claims a port through a forward in its spec,
+ * and keeps it until the spec changes or the object is deleted.
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { VmSet } from '../../model/set/vm-set.ts';
 import type { Forward, VmSpec } from '../../model/vm/vm.ts';
@@ -38,7 +41,7 @@ export function isOwnPort(state: ClusterState, { protocol, port }: PortClaim): b
   );
 }
 
-/** Who may have a port. The members of a set share its ports. */
+/** The VM or set that holds a port. The members of a set share its ports. */
 export interface PortHolder {
   readonly kind: 'VM' | 'set';
   readonly name: string;
@@ -49,13 +52,16 @@ export function holderOf(name: string, set?: string): PortHolder {
   return set === undefined ? { kind: 'VM', name } : { kind: 'set', name: set };
 }
 
-/** The claims of a set, also without members. A failed update returns to the good revision, so its ports stay. */
+/**
+ * Returns the claims of a set, even if it has no members. The ports of the last good revision stay claimed, because a
+ * failed update returns to that revision.
+ */
 export function setClaims(set: VmSet): PortClaim[] {
   const used = set.revisions.filter(({ number }) => number === set.current || number === set.good);
   return used.flatMap(({ template }) => portClaims(template));
 }
 
-/** Few specs claim a port, so there is no index. */
+/** Finds the holder of a port by scanning all sets and VMs. Few specs claim a port, so there is no index. */
 function findHolder(state: ClusterState, claim: PortClaim): PortHolder | undefined {
   const isIn = (claims: readonly PortClaim[]) => claims.map(claimText).includes(claimText(claim));
   const set = [...state.table('vmset').all()].find((one) => isIn(setClaims(one)));

@@ -1,7 +1,7 @@
 /** Commands about networks. */
 
 import { z } from 'zod';
-import { linkFiguresSchema, SHAPE_FAILURE_MAX, shapeSecondsSchema } from '../../model/host/shaping.ts';
+import { linkParamsSchema, SHAPE_FAILURE_MAX, shapeSecondsSchema } from '../../model/host/shaping.ts';
 import { nameSchema } from '../../model/names.ts';
 import { networkChangesSchema, networkSpecSchema, shapeNameSchema } from '../../model/network/network.ts';
 import { seenAddressSchema } from '../../model/network/vm-address.ts';
@@ -28,8 +28,8 @@ export const NETWORK_COMMANDS = [
   z.strictObject({ type: z.literal('networkHosts'), name: nameSchema, createdIndex: z.int().min(1) }),
   /** Gives the links of a VM a profile. With null they follow their networks again. */
   z.strictObject({ type: z.literal('vmShape'), name: vmNameSchema, shape: shapeNameSchema.nullable() }),
-  /** Changes nothing if the profile exists with the same figures. */
-  z.strictObject({ type: z.literal('linkProfileCreate'), name: nameSchema, links: linkFiguresSchema }),
+  /** Changes nothing if the profile exists with the same settings. */
+  z.strictObject({ type: z.literal('linkProfileCreate'), name: nameSchema, links: linkParamsSchema }),
   /** Refused while it is in use. */
   z.strictObject({ type: z.literal('linkProfileDelete'), name: nameSchema }),
   /** Gives the traffic between a host and the other hosts a profile for a time. Null ends that early. */
@@ -40,7 +40,10 @@ export const NETWORK_COMMANDS = [
     seconds: shapeSecondsSchema,
     acceptFreeze: z.boolean(),
   }),
-  /** A host says whether it carries out the order of this index. After a no, it never will. */
+  /**
+   * A host reports whether it is applying the shaping order from `index`. Once it has reported that it is not, it never
+   * will.
+   */
   z.strictObject({
     type: z.literal('hostShaped'),
     hostId: z.int().min(1),
@@ -48,7 +51,9 @@ export const NETWORK_COMMANDS = [
     isOn: z.boolean(),
     failure: z.string().max(SHAPE_FAILURE_MAX).optional(),
   }),
-  /** The host of a VM has seen its addresses on networks with a bridge. Void if the VM has left that host since. */
+  /**
+   * The host of a VM reports the VM's addresses on networks with a bridge. Ignored if the VM has left that host since.
+   */
   z.strictObject({
     type: z.literal('vmAddressesSeen'),
     hostId: z.int().min(1),

@@ -10,7 +10,10 @@ import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { NetworkCommand } from './commands.ts';
 import { profileRefusal } from './profiles.ts';
 
-/** No figures are safe, because a copy can fill any link. And every lease may depend on a host that can vote. */
+/**
+ * Refuses traffic shaping while fenced VMs run. Even a mild limit can delay lease renewals when a volume copy saturates
+ * the link. For a host that may vote, the VMs of all hosts count, because every lease may depend on it.
+ */
 function freezeRefusal(state: ClusterState, { id, name, settings, membership }: Host): Verdict | undefined {
   const mayVote = membership === 'voter' || settings.role !== 'agent';
   const vms = mayVote ? [...state.vms()] : [...state.vmsOnHost(id), ...state.vmsMovingTo(id)];

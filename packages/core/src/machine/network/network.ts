@@ -17,7 +17,6 @@ import {
 import {
   carrierOf,
   carrierText,
-  completed,
   heldCount,
   mtuOf,
   NETWORK_LIMIT,
@@ -25,6 +24,7 @@ import {
   type NetworkChanges,
   type NetworkSpec,
   networkSpecSchema,
+  withNetworkDefaults,
 } from '../../model/network/network.ts';
 import { trunkProblem } from '../../model/network/trunk.ts';
 import { otherNetworkAdvice } from '../../model/vm/ways-around.ts';
@@ -67,8 +67,11 @@ function overlapping(state: ClusterState, spec: NetworkSpec): { other: Network; 
   return undefined;
 }
 
-/** Why the hosts cannot be on these subnets themselves; undefined when they can. */
-function notForHosts(state: ClusterState, spec: NetworkSpec): string | undefined {
+/**
+ * Why the subnets are unsafe for a network that the hosts join themselves: they are reserved, or contain a host's own
+ * address. Undefined if they are safe.
+ */
+function unsafeSubnetReason(state: ClusterState, spec: NetworkSpec): string | undefined {
   if (spec.link === undefined) return undefined;
   const subnets = FAMILIES.flatMap((family) => parseSubnet(spec[family]?.subnet ?? '') ?? []);
   for (const subnet of subnets) {
@@ -85,7 +88,10 @@ function notForHosts(state: ClusterState, spec: NetworkSpec): string | undefined
   return undefined;
 }
 
-/** Why the hosts cannot carry a new network; undefined when they can. One host with a trunk is enough for a VLAN. */
+/**
+ * Refuses a new network whose VLAN or VXLAN is in use, or whose VLAN no host can carry. One host with a suitable trunk
+ * is enough.
+ */
 function carrierRefusal(tx: Transaction, name: string, spec: NetworkSpec): Verdict | undefined {
   const carrier = carrierOf({ spec, createdIndex: tx.index });
   if (carrier === undefined) return undefined;
@@ -100,7 +106,7 @@ function carrierRefusal(tx: Transaction, name: string, spec: NetworkSpec): Verdi
   const hosts = [...tx.state.hosts()];
   const problems = hosts.map(({ facts }) => trunkProblem(facts?.trunk, carrier.id, mtuOf(spec) ?? 0));
   if (problems.includes(undefined)) return undefined;
-  // A host that names a trunk is nearest to working.
+  // Report the problem of a host that has a trunk configured, because that host is the easiest to fix.
   const at = Math.max(
     0,
     hosts.findIndex(({ facts }) => facts?.trunk !== undefined),
@@ -109,7 +115,10 @@ function carrierRefusal(tx: Transaction, name: string, spec: NetworkSpec): Verdi
   return no(ERROR_CODES.refused, message, { kind: 'network', name });
 }
 
-/** Guests of an external gateway need another address to ask their host for names: the first free one. */
+/**
+ * Chooses the name server's address for a network with an external gateway: the first free address. Its guests cannot
+ * reach their host's DNS at the gateway's address.
+ */
 function nameServerOf(spec: NetworkSpec): Pick<Network, 'nameServer'> {
   if (spec.link?.gateway !== 'external') return {};
   const nameServer: Network['nameServer'] = {};
@@ -122,8 +131,8 @@ function nameServerOf(spec: NetworkSpec): Pick<Network, 'nameServer'> {
   return { nameServer };
 }
 
-/** Whether `networkSet` cannot change this part of a spec. */
-function isLasting({ link }: NetworkSpec, path: string): boolean {
+/** Whether this part of a spec is fixed, so that `networkSet` cannot change it. */
+function isImmutable({ link }: NetworkSpec, path: string): boolean {
   if (link?.bridge !== undefined && path === 'link.vlan') return false;
   if (link?.trunk !== undefined && /^link\.(?:trunk|untagged)/.test(path)) return false;
   return /^(?:link\b|ipv[46](?:\.subnet)?$)/.test(path);
@@ -132,7 +141,7 @@ function isLasting({ link }: NetworkSpec, path: string): boolean {
 /** `networkCreate`. */
 export function applyNetworkCreate(tx: Transaction, command: NetworkCommand<'networkCreate'>): Verdict {
   const { name } = command;
-  const spec = completed(command.spec);
+  const spec = withNetworkDefaults(command.spec);
   const existing = tx.state.table('network').get(name);
   if (existing !== undefined) {
     const found = differences(existing.spec, spec);
@@ -140,7 +149,7 @@ export function applyNetworkCreate(tx: Transaction, command: NetworkCommand<'net
     const named = found
       .slice(0, 4)
       .map(({ path, old, new: next }) => `${path} is ${shown(old)}, asked for ${shown(next)}`);
-    const wayOut = found.some(({ path }) => isLasting(existing.spec, path))
+    const wayOut = found.some(({ path }) => isImmutable(existing.spec, path))
       ? `That cannot change: ${otherNetworkAdvice(name)}`
       : 'Change it with `n3xctl network set`, or choose another name';
     return no(ERROR_CODES.conflict, `network ${name} exists with another spec: ${named.join('; ')}. ${wayOut}`, {
@@ -163,7 +172,7 @@ export function applyNetworkCreate(tx: Transaction, command: NetworkCommand<'net
       { kind: 'network', name, other: other.name },
     );
   }
-  const danger = notForHosts(tx.state, spec);
+  const danger = unsafeSubnetReason(tx.state, spec);
   if (danger !== undefined) {
     const message = `network ${name} cannot be created: ${danger}. Choose an unused private subnet`;
     return no(ERROR_CODES.refused, message, { kind: 'network', name });
@@ -199,7 +208,10 @@ function knownGateways(state: ClusterState, { name, spec }: Network): string[] {
   return [...new Set(given.flatMap((one) => FAMILIES.flatMap((family) => one[family]?.gateway ?? [])))].sort();
 }
 
-/** The subnet of one IP version after a change; undefined when the network has none. */
+/**
+ * Returns the subnet of one IP version after a change, or undefined if the network has none. `known` lists the gateways
+ * that its guests were given.
+ */
 function changedSubnet(
   spec: NetworkSpec,
   family: Family,
@@ -277,7 +289,10 @@ function changeRefusal(
   return undefined;
 }
 
-/** Only networks on a bridge change their VLANs. None becomes a trunk, since its VMs would lose their filters. */
+/**
+ * Refuses an unsupported change of VLANs. Only a network on a bridge can change its VLAN. No network can become a
+ * trunk, because its VMs would lose their filters.
+ */
 function vlanRefusal(
   { name, spec: { link } }: Network,
   { vlan, trunk, untagged }: NetworkChanges,
@@ -318,10 +333,10 @@ export function applyNetworkSet(tx: Transaction, { name, changes }: NetworkComma
     ...(addressesMoved ? { last: {} } : {}),
     ...(spec.holdSeconds === 0 ? { freed: network.released } : {}),
   });
-  const said = differences(network.spec, spec).map(
+  const changeTexts = differences(network.spec, spec).map(
     ({ path, old, new: next }) => `${path} ${shown(next)}, ${shown(old)} before`,
   );
-  tx.event(about(name), 'Changed', said.join('; '));
+  tx.event(about(name), 'Changed', changeTexts.join('; '));
   return done();
 }
 

@@ -1,4 +1,4 @@
-/** The link profiles of users. */
+/** Creates and deletes user-defined link profiles, which are named settings for traffic shaping. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import {
   findProfile,
@@ -16,7 +16,7 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import type { NetworkCommand } from './commands.ts';
 
-/** The refusal of a name that no profile has. Undefined without a name. */
+/** Refuses the name of a profile that does not exist. Undefined if it exists, or if no name is given. */
 export function profileRefusal({ cluster }: ClusterState, name: string | null | undefined): Verdict | undefined {
   if (typeof name !== 'string' || findProfile(cluster, name) !== undefined) return undefined;
   if (name === 'default') return no(ERROR_CODES.invalid, 'shape: default shapes nothing: leave it out, or send null');
@@ -39,7 +39,7 @@ export function applyLinkProfileCreate(
   }
   if (linkProfiles.length >= PROFILES_MAX)
     return no(ERROR_CODES.refused, `a cluster has at most ${PROFILES_MAX} link profiles: delete one first`);
-  // Not the lowest free number: a host that was away may still have queues of a deleted profile.
+  // Avoid reusing the lowest free number: a host that was unreachable may still have the queues of a deleted profile.
   let number = tx.index % PROFILE_NUMBERS;
   while (linkProfiles.some((one) => one.number === number)) number = (number + 1) % PROFILE_NUMBERS;
   tx.put({ ...cluster, linkProfiles: [...linkProfiles, { name, links, number }] });

@@ -1,4 +1,4 @@
-/** Changes to the rules of a network. */
+/** Checks and applies changes to the access rules of a network. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Network, NetworkChanges, NetworkSpec } from '../../model/network/network.ts';
 import {
@@ -13,7 +13,9 @@ import {
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 
-/** The first end of a rule that matches no VM on the network; undefined when both match. */
+/**
+ * Returns the first selector of a rule (`from` or `to`) that matches no VM on the network, or undefined if both match.
+ */
 export function unmatchedEnd(
   state: ClusterState,
   network: string,
@@ -62,7 +64,8 @@ export function changedRules(spec: NetworkSpec, changes: NetworkChanges): Pick<N
   const { addRule, removeRule } = changes;
   let rules = changes.rules === undefined ? spec.rules : (changes.rules ?? undefined);
   if (removeRule !== undefined) rules = rules?.filter((one) => !has([one], removeRule));
-  // A limit for the way out must not cut off the clients of all VMs.
+  // If the first rule limits outbound traffic, also allow all traffic to the VMs, so that it does not cut off their
+  // clients.
   if (addRule?.outside !== undefined) rules ??= [{ from: {}, to: {} }];
   if (addRule !== undefined && !has(rules, addRule)) rules = [...(rules ?? []), addRule];
   if (changes.default === 'closed') return { rules: rules ?? [] };

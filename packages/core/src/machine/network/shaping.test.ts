@@ -1,6 +1,6 @@
 import t from 'tap';
 import { hostNetworks } from '../../host/networks/host-networks.ts';
-import { builtInFigures, PROFILE_NUMBERS } from '../../model/host/link-profile.ts';
+import { builtInParams, PROFILE_NUMBERS } from '../../model/host/link-profile.ts';
 import { PROFILES_MAX } from '../../model/host/shaping.ts';
 import { networkSpecSchema } from '../../model/network/network.ts';
 import type { Command } from '../command.ts';
@@ -8,7 +8,7 @@ import { newerFields } from '../fields-since.ts';
 import { SampleCluster } from '../sample.ts';
 import { clusterWarnings } from '../warning/warnings.ts';
 
-const EDGE = { type: 'linkProfileCreate', name: 'edge', links: builtInFigures('lossy') } as const;
+const EDGE = { type: 'linkProfileCreate', name: 'edge', links: builtInParams('lossy') } as const;
 const LAN = networkSpecSchema.parse({ ipv4: { subnet: '10.7.0.0/24' }, link: { vxlan: 42 } });
 const refused = (code: string, message = /./) => ({ error: { code: `N3X_${code}`, message } });
 const uses = (shape: string): Command[] => [
@@ -34,7 +34,7 @@ t.test('a profile works wherever a built-in one does, and stays while it is used
   for (const use of uses('edge')) t.match(cluster.apply(use), refused('INVALID', /link profile edge/));
   t.match(shape('n2', 'edge'), refused('INVALID'));
   t.match([cluster.apply(EDGE), cluster.apply(EDGE)], [{ changed: true }, { changed: false }]);
-  t.match(cluster.apply({ ...EDGE, links: builtInFigures('satellite') }), refused('CONFLICT'));
+  t.match(cluster.apply({ ...EDGE, links: builtInParams('satellite') }), refused('CONFLICT'));
   t.match(cluster.apply({ ...EDGE, name: 'default' }), refused('CONFLICT'));
   for (const use of uses('edge')) t.match(cluster.apply(use), { changed: true });
   const own = { shape: { links: EDGE.links } };

@@ -1,12 +1,13 @@
 /**
- * Turns the failover of a running guest on and off. The spec alone says whether the VM may be taken from its host, so it
- * gets a failover last, and loses it first. The host confirms each step of `fenceChange`:
+ * Turns failover on or off for a running guest. Only the spec says whether the VM may be taken from its host, so the
+ * spec gains failover last, and loses it first. The host confirms each step of `fenceChange`:
  *
- * 1. Without `isWatched`, it arms its watchdog for a lease, and keeps the guest off the watchdog's list. An old deadline
- *    would stop a listed guest immediately. This is also the only step for turning it off, where a frozen guest needs the lease.
- * 2. With `isWatched`, it lists the guest, and holds a lease after that.
+ * - Step 1, without `isWatched`: the host arms its fencing watchdog for a lease, but keeps the guest off the watchdog's
+ *   list, because an old deadline would stop a listed guest immediately. This is also the only step for turning
+ *   failover off, where a frozen guest needs the lease.
+ * - Step 2, with `isWatched`: the host puts the guest on the list, and then holds a lease.
  *
- * Every step has a new index, so a late confirmation counts for no other one.
+ * Every step has a new index, so that a late confirmation does not count for another step.
  */
 import { isArriving } from '../../model/move/live.ts';
 import { FENCE_FIELDS, wantedSpec, withFieldsOf } from '../../model/pending/pending.ts';
@@ -18,7 +19,9 @@ import type { VmCommand } from '../vm/commands.ts';
 import { awaitingStart, awaitsFence, mayRun, withPending } from '../vm/split-update.ts';
 import { update } from '../vm/update.ts';
 
-/** Whether the steps must wait, because no update is possible now. */
+/**
+ * Whether the VM is moving, transferring volumes or being deleted. It cannot be updated then, so the steps must wait.
+ */
 export function isChangingPlace(vm: Vm): boolean {
   return (vm.moving ?? vm.volumeTransfer) !== undefined || isArriving(vm) || vm.deleting;
 }
@@ -27,7 +30,10 @@ function withoutFenceChange({ fenceChange: _, ...vm }: Vm): Vm {
   return vm;
 }
 
-/** Gives the VM its failover, or drops that wish. No guest of it runs outside of the watchdog. */
+/**
+ * Writes the requested failover into the VM's spec. If that update is refused, the request is dropped with a warning.
+ * Call this only when no guest of the VM runs outside the fencing watchdog.
+ */
 function turnOn(tx: Transaction, vm: Vm): void {
   const rest = withPending(vm, vm.pending && { ...vm.pending, fields: awaitingStart(vm) });
   const spec = withFieldsOf(wantedSpec(vm), FENCE_FIELDS, vm.spec);

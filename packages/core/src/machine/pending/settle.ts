@@ -1,4 +1,7 @@
-/** Keeps what waits on a VM in step with all other changes of it. So no other command needs code for that. */
+/**
+ * Keeps a VM's pending changes, its change of failover and its stop for a restore consistent with all other changes to
+ * the VM, so that no other command needs code for that.
+ */
 import { wantedSpec } from '../../model/pending/pending.ts';
 import { isFenced, type Vm } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
@@ -8,14 +11,14 @@ import { changedFields } from '../vm/spec-changes.ts';
 import { PENDING_SINCE, withPending } from '../vm/split-update.ts';
 import { settleFence } from './fence.ts';
 
-/** A rollback or a restore may have given the VM the value that was pending. */
+/** Drops the pending fields that the spec already has, as it may after a rollback or a restore. */
 function forgetReached(tx: Transaction, before: Vm, vm: Vm): void {
   if (vm.pending === undefined || vm.spec === before.spec) return;
   const fields = changedFields(vm.spec, wantedSpec(vm));
   if (fields.length < vm.pending.fields.length) tx.put(withPending(vm, { ...vm.pending, fields }));
 }
 
-/** Call this at the end of each command. */
+/** Updates the pending state of every VM that the log entry has changed. Call this at the end of each command. */
 export function settlePending(tx: Transaction): void {
   let changed: Vm[] | undefined;
   for (const { before, object } of tx.changesSoFar()) {

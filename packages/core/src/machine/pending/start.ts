@@ -1,7 +1,7 @@
 /**
- * The next start is one that a user asks for: with a stop, a start, a restart, or an update that restarts the guest. The
- * pending changes then become an ordinary update, with its trial and its way back. A start that nobody has asked for, as
- * after a crash or a failover, must need neither a quorum nor a build. So it keeps the machine that is known to work.
+ * Applies a VM's pending changes when a user asks for a stop, a start, a restart, or an update that restarts the guest.
+ * They then become an ordinary update, which is tried and can be rolled back. An automatic start, as after a crash or a
+ * failover, must need neither a quorum nor a build, so it keeps the spec that is known to work.
  */
 import { ERROR_CODES, type ErrorBody } from '../../base/errors.ts';
 import { wantedSpec } from '../../model/pending/pending.ts';
@@ -17,7 +17,10 @@ import { awaitingStart } from '../vm/split-update.ts';
 import { applyVmUpdate, changeSpec, draftUpdate, isBusy } from '../vm/update.ts';
 import { applyDeclaredPower, applyVmRestart, applyVmSetPower, setPower } from '../vm/vm.ts';
 
-/** The VM after its pending changes, or why they cannot take effect now. Nothing holds room for them. */
+/**
+ * Returns the VM as it would be with its pending changes, or the error that prevents them now. No capacity is reserved
+ * for pending changes.
+ */
 export function draftPending(state: ClusterState, vm: Vm): { readonly vm: Vm } | { readonly error: ErrorBody } {
   const spec = wantedSpec(vm);
   // A rollback may have brought back a probe that needs what a pending change removes.
@@ -28,7 +31,10 @@ export function draftPending(state: ClusterState, vm: Vm): { readonly vm: Vm } |
   return draft.refusal.ok ? { vm } : draft.refusal;
 }
 
-/** Call this after a request that ends the guest's process or starts one. A refusal leaves the changes pending. */
+/**
+ * Applies the pending changes after a successful request that stops or starts the guest's process, and returns that
+ * request's verdict. If they are refused, they stay pending.
+ */
 function takePending(tx: Transaction, name: string, verdict: Verdict): Verdict {
   const vm = verdict.ok && verdict.changed ? tx.state.vm(name) : undefined;
   const fields = vm === undefined || vm.deleting ? [] : awaitingStart(vm);
@@ -42,7 +48,10 @@ function takePending(tx: Transaction, name: string, verdict: Verdict): Verdict {
   return verdict;
 }
 
-/** A start that was refused may fit with the pending changes, which can shrink the VM. Undefined if they do not help. */
+/**
+ * Retries a refused start with the pending changes applied, because they may shrink the VM enough to fit. Undefined if
+ * they do not help.
+ */
 function startSmaller(tx: Transaction, name: string, verdict: Verdict): Verdict | undefined {
   const { state } = tx;
   const vm = !verdict.ok && verdict.error.code === ERROR_CODES.refused ? state.vm(name) : undefined;
@@ -56,13 +65,16 @@ function startSmaller(tx: Transaction, name: string, verdict: Verdict): Verdict 
   return taken.ok && vm.power === 'stopped' ? setPower(tx, state.vm(name) ?? vm, 'running') : taken;
 }
 
-/** `vmSetPower`. A stop takes the changes, so that the next start looks for the room that it really needs. */
+/**
+ * Applies `vmSetPower`. A stop also applies the pending changes, so that the next start looks for the capacity that the
+ * VM really needs.
+ */
 export function setPowerWithPending(tx: Transaction, command: VmCommand<'vmSetPower'>): Verdict {
   const verdict = applyVmSetPower(tx, command);
   return startSmaller(tx, command.name, verdict) ?? takePending(tx, command.name, verdict);
 }
 
-/** The same, as a step of a collection. */
+/** Like {@link setPowerWithPending}, for a step of a collection, but without retrying a refused start. */
 export function declarePowerWithPending(tx: Transaction, command: VmCommand<'vmSetPower'>): Verdict {
   return takePending(tx, command.name, applyDeclaredPower(tx, command));
 }
@@ -75,7 +87,7 @@ export function updateWithPending(tx: Transaction, command: VmCommand<'vmUpdate'
   return isPowered ? takePending(tx, name, verdict) : verdict;
 }
 
-/** `vmRestart`. A reboot that could not bring the changes is refused, except for a reset. */
+/** Applies `vmRestart`. A reboot is refused if the pending changes cannot take effect. A reset (`force`) is not. */
 export function restartWithPending(tx: Transaction, command: VmCommand<'vmRestart'>): Verdict {
   const { name, force } = command;
   const vm = tx.state.vm(name);
@@ -85,7 +97,7 @@ export function restartWithPending(tx: Transaction, command: VmCommand<'vmRestar
     const verdict = applyVmRestart(tx, command);
     return (vm?.power === 'running' && startSmaller(tx, name, verdict)) || takePending(tx, name, verdict);
   }
-  // The VM is busy, so it cannot drop them either.
+  // A busy VM cannot revert its pending changes either, so do not advise that.
   if (draft.error.code === ERROR_CODES.conflict && vm !== undefined && isBusy(vm))
     return no(draft.error.code, draft.error.message, { name });
   const wayOut = `To restart without them, first run \`n3xctl vm revert ${name}\``;

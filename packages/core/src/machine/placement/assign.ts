@@ -28,7 +28,7 @@ export function assign(tx: Transaction, cluster: Cluster, vm: Vm, host: Host, ho
   if (refusal !== undefined) return refusal;
   if (strategyOf(cluster, findProject(tx.state, projectOf(vm.name)), vm.spec.placement) === 'round-robin')
     tx.put({ ...cluster, lastTurnHostId: host.id });
-  // Under its former epoch, a process that is frozen on this host goes on.
+  // Reusing the VM's former epoch lets a process that is frozen on this host resume.
   const epoch = formerEpoch(vm, host.id) ?? tx.index;
   const { takenFrom: _, leaseEndedAtMs: _ended, ...free } = epoch === tx.index ? withoutFormerGrace(vm) : vm;
   tx.putVmStatus(
@@ -43,7 +43,7 @@ export function assign(tx: Transaction, cluster: Cluster, vm: Vm, host: Host, ho
   return done({ hostId: host.id, epoch });
 }
 
-/** Records the decision of this entry: the chosen host, or the message for a VM that must wait. */
+/** Builds the record of this entry's placement decision: the chosen host, or the message for a VM that must wait. */
 export function decision(
   tx: Transaction,
   { maker, cause, weighing }: DecidedBy,
@@ -59,7 +59,7 @@ export function decision(
   };
 }
 
-/** Why a VM must not run on a host; undefined when no rule forbids it. */
+/** Turns misfits into a refusal to put a VM on a host. Undefined if there are none. */
 export function unfit(
   vm: Vm,
   host: Host,

@@ -11,10 +11,11 @@ function size(mib: number): string {
   return mib > 1024 && mib % 1024 !== 0 ? `${(mib / 1024).toFixed(1)}G` : formatSizeMib(mib);
 }
 
-function place({ per, zone }: Misfit & { rule: 'limit' }): string {
+function zoneSuffix({ per, zone }: Misfit & { rule: 'limit' }): string {
   return per === 'host' ? '' : zone === '' ? ' among the hosts without a zone' : ` in its zone ${zone}`;
 }
 
+/** The explanation and the remedy for each reason why a host cannot open a mirrored volume. */
 const GAPS: Readonly<Record<MirrorGap, { readonly why: string; remedy(host: string, owner: string): string }>> = {
   filling: { why: 'cannot yet open', remedy: (_, owner) => `wait until ${owner} has filled the volume` },
   pool: { why: 'lacks the pool of', remedy: (host) => `give ${host} that pool` },
@@ -82,7 +83,7 @@ export function describeMisfit(misfit: Misfit): string {
     case 'near':
       return `has no VM with ${misfit.label}`;
     case 'limit':
-      return `has ${misfit.max} or more VMs with ${misfit.label}${place(misfit)} already`;
+      return `has ${misfit.max} or more VMs with ${misfit.label}${zoneSuffix(misfit)} already`;
     case 'hostPort':
       return `has port ${misfit.port} in use by ${misfit.usedBy}`;
     case 'device':
@@ -92,12 +93,12 @@ export function describeMisfit(misfit: Misfit): string {
   }
 }
 
-/** Whether stopped VMs hold room that the VM could use. */
+/** Whether stopped VMs hold vCPUs or memory that the VM could use. */
 export function isHeldByStopped(misfit: Misfit): boolean {
   return 'stopped' in misfit && misfit.stopped > 0 && misfit.needed <= misfit.capacity;
 }
 
-/** {@link describeMisfit} with the share of stopped VMs. */
+/** Like {@link describeMisfit}, and adds how much stopped VMs hold. */
 export function explainMisfit(misfit: Misfit): string {
   const text = describeMisfit(misfit);
   if (!('stopped' in misfit && isHeldByStopped(misfit))) return text;

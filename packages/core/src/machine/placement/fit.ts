@@ -31,7 +31,7 @@ import { type Loads, type Occupancy, type PortKey, vmPorts } from '../state/occu
 import type { UnusedImage } from '../state/unused-data.ts';
 import { assignedMib, snapshotCopiesMib } from '../volume/room.ts';
 
-/** In virtual CPUs, or in MiB. */
+/** A lack of vCPUs or of memory. Memory is in MiB. */
 interface Shortage {
   readonly needed: number;
   readonly free: number;
@@ -107,14 +107,14 @@ export interface Needs {
   readonly vm: Vm;
   readonly vcpu: number;
   readonly memoryMib: number;
-  /** Whether it holds nothing. A host must then only be large enough. */
+  /** Whether the VM reserves no vCPUs or memory. A host then only needs enough total capacity. */
   readonly isIdle: boolean;
   /** Whether it may run only under a lease. */
   readonly isFenced: boolean;
   readonly requireLabels: readonly (readonly [key: string, value: string])[];
   /** Its labels as other VMs count them, in the order of {@link labelPairs}. */
   readonly pairs: readonly LabelPair[];
-  /** Labels it has an anti-affinity to, as written and as counted. */
+  /** The labels that it has an anti-affinity to, each as written in the spec and as scoped to its project. */
   readonly apart: readonly (readonly [label: LabelPair, scoped: LabelPair])[];
   readonly near: readonly (readonly [label: LabelPair, scoped: LabelPair])[];
   readonly ports: readonly PortKey[];
@@ -157,8 +157,8 @@ function scoped(vm: Vm, labels: readonly LabelPair[]): (readonly [LabelPair, Lab
 
 type Found = Misfit[] | undefined;
 
-/** Adds a misfit. Allocates nothing for hosts that fit. */
-function and(found: Found, misfit: Misfit): Misfit[] {
+/** Appends a misfit to the list. The list is created only when needed, so that hosts that fit allocate nothing. */
+function addMisfit(found: Found, misfit: Misfit): Misfit[] {
   if (found === undefined) return [misfit];
   found.push(misfit);
   return found;
@@ -194,51 +194,54 @@ function networkMisfit({ spec: { source }, allocation: { addresses } }: Vm, fact
 /** Rules about the host itself, independent of the VMs on it. */
 function hostMisfits({ vm, isFenced, requireLabels }: Needs, host: Host): Found {
   let found: Found;
-  if (host.membership === 'leaving') found = and(found, { rule: 'leaving' });
-  if (host.membership === 'joining') found = and(found, { rule: 'joining' });
-  if (!host.reachable) found = and(found, { rule: 'unreachable' });
+  if (host.membership === 'leaving') found = addMisfit(found, { rule: 'leaving' });
+  if (host.membership === 'joining') found = addMisfit(found, { rule: 'joining' });
+  if (!host.reachable) found = addMisfit(found, { rule: 'unreachable' });
   // A VM assigned just before n3xd stops would wait for as long as the restart may take.
   else if (host.restarting !== undefined || host.shutdownIndex !== undefined)
-    found = and(found, { rule: 'restarting' });
-  if (host.cordonedSinceMs !== undefined) found = and(found, { rule: 'cordoned' });
+    found = addMisfit(found, { rule: 'restarting' });
+  if (host.cordonedSinceMs !== undefined) found = addMisfit(found, { rule: 'cordoned' });
   if (requireLabels.length > 0) {
     const labels = hostLabels(host);
     const has = (key: string, value: string) => Object.hasOwn(labels, key) && labels[key] === value;
     const missing = requireLabels.filter(([key, value]) => !has(key, value)).map(([key, value]) => `${key}=${value}`);
-    if (missing.length > 0) found = and(found, { rule: 'labels', missing });
+    if (missing.length > 0) found = addMisfit(found, { rule: 'labels', missing });
   }
   const { facts } = host;
-  if (facts === undefined) return and(found, { rule: 'unreported' });
-  if (facts.others?.vms.includes(vm.name) === true) found = and(found, { rule: 'taken', name: vm.name });
+  if (facts === undefined) return addMisfit(found, { rule: 'unreported' });
+  if (facts.others?.vms.includes(vm.name) === true) found = addMisfit(found, { rule: 'taken', name: vm.name });
   if (isFenced && facts.fence?.works !== true) {
-    found = and(found, { rule: 'fence', why: facts.fence?.message ?? 'it has not been tested yet' });
+    found = addMisfit(found, { rule: 'fence', why: facts.fence?.message ?? 'it has not been tested yet' });
   }
   const network = networkMisfit(vm, facts);
-  if (network !== undefined) found = and(found, network);
+  if (network !== undefined) found = addMisfit(found, network);
   const boot = bootOf(vm.spec.source);
   const qemu = (boot && qemuProblem(facts.qemu, boot, vm.identity)) ?? cpuProblem(facts.processor, vm.spec.cpu);
-  if (qemu !== undefined) found = and(found, { rule: 'qemu', ...qemu });
+  if (qemu !== undefined) found = addMisfit(found, { rule: 'qemu', ...qemu });
   const { system, features } = vm.spec.placement;
   if (system !== undefined && !offersSystem(vm.spec.placement, facts)) {
     const emulation = missingEmulation(vm.spec, facts);
-    found = and(found, { rule: 'system', needed: system, has: facts.system, ...(emulation && { emulation }) });
+    found = addMisfit(found, { rule: 'system', needed: system, has: facts.system, ...(emulation && { emulation }) });
   }
   if (features === undefined) return found;
   const lacking = features.filter((feature) => !facts.features.includes(feature));
-  return lacking.length === 0 ? found : and(found, { rule: 'features', missing: lacking });
+  return lacking.length === 0 ? found : addMisfit(found, { rule: 'features', missing: lacking });
 }
 
-/** The room in MiB that a VM needs in each pool of a host: for its volumes, and for full copies of their snapshots. */
+/** The space in MiB that a VM needs in each pool of a host: for its volumes, and for full copies of their snapshots. */
 type PoolNeeds = Map<string, { mib: number; copies: number }>;
 
-/** Rules about where the VM's data is. Adds the room for volumes that the host does not have yet to `needed`. */
+/**
+ * Checks the rules about where the VM's data is. Adds the space for volumes that the host does not have yet to
+ * `needed`.
+ */
 function dataMisfits(vm: Vm, host: Host, loads: Loads, needed: PoolNeeds, before: Found): Found {
   let found = before;
   const mayLeave = mayLoseData(vm);
   if (vm.home !== undefined && vm.home.hostId !== host.id && isHostBound(vm)) {
-    found = and(found, { rule: 'data', volume: '', on: vm.home.host });
+    found = addMisfit(found, { rule: 'data', volume: '', on: vm.home.host });
   }
-  // A host that gets the replicas of a VM has reserved room for its volumes.
+  // A host that gets the replicas of a VM has already reserved space for its volumes.
   const hasRoom = vm.replication?.hostIds.includes(host.id) === true;
   for (const volume of vmVolumes(vm)) {
     const { name, pool, place, sizeMib, created } = volume;
@@ -248,7 +251,7 @@ function dataMisfits(vm: Vm, host: Host, loads: Loads, needed: PoolNeeds, before
     const comes = mayLeave || isCopied;
     if (isElsewhere(volume, host.id) && !comes) {
       const gap = mirrorGap(volume, host);
-      found = and(found, { rule: 'data', volume: name, on: place?.host ?? 'no host', ...(gap && { gap }) });
+      found = addMisfit(found, { rule: 'data', volume: name, on: place?.host ?? 'no host', ...(gap && { gap }) });
       continue;
     }
     if (created && place?.hostId === host.id) continue;
@@ -260,30 +263,33 @@ function dataMisfits(vm: Vm, host: Host, loads: Loads, needed: PoolNeeds, before
   return found;
 }
 
-/** A VM with a limit for lost data needs pools in which it gets replicas. */
+/**
+ * Adds a misfit if a volume would come into a pool that cannot replicate it. For VMs with a limit on lost data
+ * (`--max-loss`).
+ */
 function replicaMisfits(vm: Vm, host: Host, found: Found): Found {
   // The VM may run with volumes that are on the host already: that is better than not running.
   const coming = vmVolumes(vm).filter(({ created, place }) => !created || place?.hostId !== host.id);
   const pool = coming.find((volume) => blocksReplicas(host, volume.pool))?.pool;
   if (pool === undefined) return found;
-  return and(found, { rule: 'snapshots', pool, backend: poolAbilities(host, pool)?.backend ?? '' });
+  return addMisfit(found, { rule: 'snapshots', pool, backend: poolAbilities(host, pool)?.backend ?? '' });
 }
 
-/** Rules about the pools of the host: each must exist, work, and have the needed room. */
+/** Checks the pools of the host: each must exist, work, and have the needed space. */
 function poolMisfits(needed: PoolNeeds, host: Host, loads: Loads, before: Found): Found {
   let found = before;
   for (const [pool, { mib, copies }] of needed) {
     const failure = poolFailure(host, pool)?.message ?? (mib > 0 ? poolHealth(host, pool)?.refusal : undefined);
     const capacity = poolCapacity(host, pool);
     if (capacity === undefined || failure !== undefined) {
-      found = and(found, { rule: 'pool', pool, has: poolNames(host), ...(failure !== undefined && { failure }) });
+      found = addMisfit(found, { rule: 'pool', pool, has: poolNames(host), ...(failure !== undefined && { failure }) });
       continue;
     }
     const free = capacity - assignedMib(loads, host, pool);
     if (mib + copies <= free) continue;
     const unused = loads.unused.in(host.id, pool);
     const parts = { ...(copies > 0 && { copies }), ...(unused.length > 0 && { unused }) };
-    found = and(found, { rule: 'disk', pool, needed: mib + copies, free, capacity, ...parts });
+    found = addMisfit(found, { rule: 'disk', pool, needed: mib + copies, free, capacity, ...parts });
   }
   return found;
 }
@@ -306,7 +312,7 @@ function limitMisfits({ vm, pairs }: Needs, place: Occupancy, per: Domain, zone:
     if (max !== Number.POSITIVE_INFINITY && place.count(pair) + 1 > max) exceeded(labelPairs(labels)[at] ?? pair, max);
   });
   let all = found;
-  for (const [label, max] of over) all = and(all, { rule: 'limit', label, per, max, zone });
+  for (const [label, max] of over) all = addMisfit(all, { rule: 'limit', label, per, max, zone });
   return all;
 }
 
@@ -316,24 +322,24 @@ function neighbourMisfits(needs: Needs, host: Host, loads: Loads, load: Occupanc
   const { labels } = vm.spec;
   let found = before;
   for (const [label, scoped] of apart) {
-    if (load.count(scoped) > 0) found = and(found, { rule: 'apart', label, asked: true });
+    if (load.count(scoped) > 0) found = addMisfit(found, { rule: 'apart', label, asked: true });
   }
   if (load.keepsApart) {
     pairs.forEach((pair, at) => {
       if (load.keepApart(pair) === 0) return;
-      found = and(found, { rule: 'apart', label: labelPairs(labels)[at] ?? pair, asked: false });
+      found = addMisfit(found, { rule: 'apart', label: labelPairs(labels)[at] ?? pair, asked: false });
     });
   }
   for (const [label, scoped] of near) {
     if (load.count(scoped) > 0 || (hasPair(labels, label) && loads.placed(scoped) === 0)) continue;
-    found = and(found, { rule: 'near', label });
+    found = addMisfit(found, { rule: 'near', label });
   }
   found = limitMisfits(needs, load, 'host', '', found);
   const zone = hostZone(host);
   found = limitMisfits(needs, loads.zone(zone), 'zone', zone, found);
   for (const port of ports) {
     const usedBy = load.portUser(port);
-    if (usedBy !== undefined && usedBy !== vm.name) found = and(found, { rule: 'hostPort', port, usedBy });
+    if (usedBy !== undefined && usedBy !== vm.name) found = addMisfit(found, { rule: 'hostPort', port, usedBy });
   }
   return found;
 }
@@ -360,15 +366,21 @@ export function misfitsOf(needs: Needs, host: Host, loads: Loads, load: Occupanc
   const freeMemory = capacity.memoryMib - load.memoryMib;
   if (vcpu > (needs.isIdle ? capacity.vcpu : freeVcpu)) {
     const stopped = load.stoppedVcpu;
-    found = and(found, { rule: 'vcpu', needed: vcpu, free: freeVcpu, capacity: capacity.vcpu, stopped });
+    found = addMisfit(found, { rule: 'vcpu', needed: vcpu, free: freeVcpu, capacity: capacity.vcpu, stopped });
   }
   if (memoryMib > (needs.isIdle ? capacity.memoryMib : freeMemory)) {
     const stopped = load.stoppedMib;
-    found = and(found, { rule: 'memory', needed: memoryMib, free: freeMemory, capacity: capacity.memoryMib, stopped });
+    found = addMisfit(found, {
+      rule: 'memory',
+      needed: memoryMib,
+      free: freeMemory,
+      capacity: capacity.memoryMib,
+      stopped,
+    });
   }
   for (const device of needs.devices) {
     const misfit = deviceMisfit(vm, device, host, loads, load);
-    if (misfit !== undefined) found = and(found, misfit);
+    if (misfit !== undefined) found = addMisfit(found, misfit);
   }
   if (needs.hasData) {
     const needed: PoolNeeds = new Map();

@@ -15,7 +15,7 @@ import { assign, decision, unfit } from './assign.ts';
 import type { PlacementCommand } from './commands.ts';
 import { misfits } from './fit.ts';
 
-/** The VM that a placement decision is about, or the reason why the decision is void. */
+/** Returns the VM that a placement decision is about, or a refusal if the decision is out of date. */
 function decidedFor(
   tx: Transaction,
   command: { name: string; uid: string; baseIndex: number },
@@ -27,12 +27,12 @@ function decidedFor(
     const message = `VM ${name} has changed since index ${baseIndex}, which the decision was made from: decide again`;
     return { refusal: no(ERROR_CODES.conflict, message, { name, modifiedIndex: vm.modifiedIndex }) };
   }
-  const refusal = needsNone(tx, vm);
+  const refusal = needsNoHostRefusal(tx, vm);
   return refusal === undefined ? { vm } : { refusal };
 }
 
-/** Why a VM needs no host; undefined when it does. */
-function needsNone(tx: Transaction, { name, assignment, deleting, power }: Vm): Verdict | undefined {
+/** Refuses to place a VM that needs no host: it has one, is stopped or is being deleted. */
+function needsNoHostRefusal(tx: Transaction, { name, assignment, deleting, power }: Vm): Verdict | undefined {
   if (assignment === null && !deleting && power === 'running') return undefined;
   const host = assignment === null ? undefined : tx.state.host(assignment.hostId)?.name;
   const state = deleting ? 'is being deleted' : assignment !== null ? `has a host, ${host}` : 'is stopped';
@@ -59,12 +59,12 @@ export function applyVmPlace(tx: Transaction, command: PlacementCommand<'vmPlace
   if (host === undefined) return notFound('host', command.host, '`n3xctl host list` shows those that do');
   if (vm.assignment?.hostId === host.id) return unchanged({ hostId: host.id, epoch: vm.assignment.epoch });
   // An imported VM must get its volumes without a start, because its original may still run.
-  const refusal = vm.assignment === null && awaitsImages(vm) ? undefined : needsNone(tx, vm);
+  const refusal = vm.assignment === null && awaitsImages(vm) ? undefined : needsNoHostRefusal(tx, vm);
   return refusal ?? assign(tx, cluster, vm, host, ' by hand', { maker: 'user' });
 }
 
-/** Why a VM must not be preempted for `vm`; undefined when it may. */
-function keeps(other: Vm | undefined, vm: Vm, victim: Victim, hostId: number): string | undefined {
+/** Why `other` must not be preempted for `vm`, or undefined if it may be. */
+function whyNotPreemptible(other: Vm | undefined, vm: Vm, victim: Victim, hostId: number): string | undefined {
   if (other === undefined || other.uid !== victim.uid) return 'is gone';
   if (other.assignment?.hostId !== hostId || other.assignment.epoch !== victim.epoch) return 'has moved';
   if (other.deleting || other.moving !== undefined) return 'is already leaving';
@@ -76,8 +76,8 @@ function keeps(other: Vm | undefined, vm: Vm, victim: Victim, hostId: number): s
 type Victim = PlacementCommand<'vmPreempt'>['victims'][number];
 
 /**
- * `vmPreempt`. The victims are stopped and removed, and only then lose their host. Their room stays reserved until
- * then.
+ * Applies `vmPreempt`. The victims are stopped and removed, and only then lose their host. Their capacity stays
+ * reserved until then.
  */
 export function applyVmPreempt(tx: Transaction, command: PlacementCommand<'vmPreempt'>): Verdict {
   const found = decidedFor(tx, command);
@@ -88,7 +88,7 @@ export function applyVmPreempt(tx: Transaction, command: PlacementCommand<'vmPre
   const victims = new Map<string, Vm>();
   for (const victim of command.victims) {
     const other = tx.state.vm(victim.name);
-    const why = keeps(other, vm, victim, host.id);
+    const why = whyNotPreemptible(other, vm, victim, host.id);
     if (why !== undefined || other === undefined) {
       const message = `VM ${victim.name} cannot be preempted for ${vm.name}: it ${why}. Decide again`;
       return no(ERROR_CODES.conflict, message, { name: vm.name, victim: victim.name });
@@ -113,7 +113,8 @@ export function applyVmPreempt(tx: Transaction, command: PlacementCommand<'vmPre
     tx.event(aboutVm(other.name), 'Preempted', message, 'warning');
   }
   const names = others.map(({ name }) => name).join(', ');
-  // Released builds hide the names of other projects by these words, and can get this text with a Raft snapshot.
+  // Keep this wording. Released builds match it to hide the names of other projects' VMs, and can receive it in a Raft
+  // snapshot.
   const message = `waits until ${names} ${others.length === 1 ? 'has' : 'have'} made room on ${host.name}`;
   tx.putVmStatus(vm, { ...vm.status, phase: 'pending', reason: 'WaitsForRoom', message });
   tx.event(aboutVm(vm.name), 'Preempting', message);

@@ -1,6 +1,10 @@
 /**
- * A VM at rest releases its vCPUs and memory, and gets them back before it runs again. This follows every command, so no
- * rule can start a VM without room: its host does not start it until it has got that here.
+ * Releases and grants reservations. A VM's reservation, called its "room" in the code, is the vCPUs and memory that
+ * count for it on its host. A VM at rest (stopped, or halted until a user acts) may release it, and must get it back
+ * before it runs again.
+ *
+ * This runs after every command, so no rule can start a VM without capacity: a host starts a released VM only after
+ * this file has granted its reservation.
  */
 import { hostCapacity } from '../../model/host/host.ts';
 import { isAtRest, isUnsized, keepsRoom, withRoom } from '../../model/placement/reservation.ts';
@@ -12,19 +16,24 @@ import type { Transaction } from '../state/transaction.ts';
 import { isOff, withColdBuild } from '../vm/cold-build.ts';
 import { startsElsewhere } from './start-room.ts';
 
-/** The VM with the reservation that it should have, unless it must ask for that. */
-function settled(state: ClusterState, vm: Vm): Vm {
+/**
+ * Returns the VM with its reservation released or restored, in the cases that need no check of the host's free
+ * capacity.
+ */
+function withUpdatedRoom(state: ClusterState, vm: Vm): Vm {
   const rests = isAtRest(vm);
   if (vm.room === 'kept') return vm.power === 'running' ? withRoom(vm) : vm;
   if (vm.room === undefined)
     return rests && !keepsRoom(state.cluster, vm) && isOff(vm) ? { ...vm, room: 'released' } : vm;
-  // Somebody has started it past n3x. What it uses counts, whether that fits or not.
+  // Somebody has started the VM outside n3x. Its resources count, whether they fit or not.
   if (vm.status.pid !== undefined) return withRoom(vm);
-  // The scheduler finds room for a VM without a host.
+  // A VM without a host needs no check here, because the scheduler finds capacity for it.
   return vm.assignment === null && (vm.power === 'running' || keepsRoom(state.cluster, vm)) ? withRoom(vm) : vm;
 }
 
-/** Whether a more important VM has preempted others, and may be about to get their room on this host. */
+/**
+ * Whether a more important VM has preempted others, and may be about to get the capacity that they free on this host.
+ */
 function isPromised(state: ClusterState, vm: Vm, hostId: number): boolean {
   for (const name of state.waiting) {
     const other = state.vm(name);
@@ -35,7 +44,10 @@ function isPromised(state: ClusterState, vm: Vm, hostId: number): boolean {
   return false;
 }
 
-/** Whether the host of a released VM can give it its room now. A VM that moves gets that on its new host. */
+/**
+ * Whether the host of a released VM has the capacity to reserve for it now. A moving VM gets its reservation on its new
+ * host.
+ */
 function findsRoom(state: ClusterState, vm: Vm): boolean {
   const host = state.host(vm.assignment?.hostId);
   if (host === undefined || vm.moving !== undefined) return false;
@@ -46,8 +58,11 @@ function findsRoom(state: ClusterState, vm: Vm): boolean {
   return fits && !isPromised(state, vm, host.id);
 }
 
-/** The released VMs that need their room: first those that should run, and the most important of them. */
-function claimants(state: ClusterState): Vm[] {
+/**
+ * Returns the released VMs that need a reservation again. Those that should run come first, then the order is by
+ * priority and name.
+ */
+function vmsToReserve(state: ClusterState): Vm[] {
   const { awaitingRoom, idle } = state.indexes;
   const names = state.cluster?.settings.reserveStopped === false ? [...awaitingRoom] : [...awaitingRoom, ...idle];
   return names
@@ -58,15 +73,18 @@ function claimants(state: ClusterState): Vm[] {
     );
 }
 
-/** Its host removes the VM, and the scheduler finds room for it. */
+/** Marks a VM that no longer fits its host as moving. The host then removes it, and the scheduler places it again. */
 function leaveHost(tx: Transaction, vm: Vm): void {
   const message = `${tx.state.host(vm.assignment?.hostId)?.name} has no room to start it: the scheduler looks for some`;
   tx.putVmStatus({ ...vm, moving: { cause: 'outgrown' } }, { ...vm.status, reason: 'Outgrown', message });
   tx.event(aboutVm(vm.name), 'Outgrown', message);
 }
 
-/** The names of the VMs that an entry has changed, or of all if it has changed the rules. */
-function touched(tx: Transaction): string[] {
+/**
+ * Returns the names of the VMs that the entry has changed, or of all VMs if it has changed the command format or
+ * `reserveStopped`.
+ */
+function affectedVmNames(tx: Transaction): string[] {
   const names: string[] = [];
   for (const { before, object } of tx.changesSoFar()) {
     if (object?.kind === 'vm') names.push(object.name);
@@ -79,19 +97,19 @@ function touched(tx: Transaction): string[] {
   return names;
 }
 
-/** Brings the reservations in line with the entry's changes. */
+/** Updates the reservations after an entry's changes. Before command format 8, VMs never release their reservations. */
 export function settleReservations(tx: Transaction): void {
   const { state } = tx;
   if (!inForce(state, 8)) return;
-  const names = touched(tx);
+  const names = affectedVmNames(tx);
   for (const name of names) {
     const vm = state.vm(name);
     if (vm === undefined || (vm.room === undefined && !isAtRest(vm))) continue;
-    const next = settled(state, isOff(vm) ? withColdBuild(vm) : vm);
+    const next = withUpdatedRoom(state, isOff(vm) ? withColdBuild(vm) : vm);
     if (next !== vm) tx.put(next);
   }
   if (state.indexes.awaitingRoom.size + state.indexes.idle.size === 0) return;
-  for (const vm of claimants(state)) {
+  for (const vm of vmsToReserve(state)) {
     if (findsRoom(state, vm)) tx.put(withRoom(vm));
     else if (!isAtRest(vm) && !isUnsized(vm) && names.includes(vm.name) && startsElsewhere(state, vm))
       leaveHost(tx, vm);

@@ -1,6 +1,7 @@
 /**
- * The return of a VM to the host that lost it with its lease. That is no new placement: its process may be frozen there, and
- * without the failover no cordon, label or smaller capacity would have ended it.
+ * Rules for returning a VM to the host from which a failover took it when the host's lease ended. A return is not a new
+ * placement: the VM's process may still be frozen there, and without the failover no cordon, label or reduced capacity
+ * would have stopped it.
  */
 
 import type { Host } from '../../model/host/host.ts';
@@ -9,7 +10,7 @@ import type { Vm } from '../../model/vm/vm.ts';
 import type { Loads } from '../state/occupancy.ts';
 import { type Misfit, misfits } from './fit.ts';
 
-/** Whether a user has been told that the host is empty, or wants that at any price. */
+/** Whether the host must stay empty: a user has been told that it is drained, or has asked to evacuate it. */
 function isEmptied({ drain }: Host): boolean {
   return drain?.mode === 'evacuate' || drain?.outcome === 'drained';
 }
@@ -27,7 +28,8 @@ export function misfitsOfReturn(vm: Vm, host: Host, loads: Loads): readonly Misf
       case 'labels':
       case 'features':
         return false;
-      // Unless another VM has got its room meanwhile.
+      // Lack of capacity counts only if the load would exceed that at the failover, so another VM has taken this VM's
+      // share.
       case 'vcpu':
         return load.vcpu + misfit.needed > before.vcpu;
       case 'memory':
@@ -38,12 +40,18 @@ export function misfitsOfReturn(vm: Vm, host: Host, loads: Loads): readonly Misf
   });
 }
 
-/** Whether the host was away when it lost the VM, and is back. One that was reachable then may never get a lease. */
+/**
+ * Whether the host was unreachable when it lost the VM, and is reachable again. A host that was reachable all along may
+ * never get a lease.
+ */
 export function hasComeBack({ leaseEndedAtMs }: Vm, { reachable, reachableSinceMs }: Host): boolean {
   return reachable && leaseEndedAtMs !== undefined && reachableSinceMs >= leaseEndedAtMs;
 }
 
-/** The order in which VMs must return. The last one that a host has lost comes first, so that each finds the load that it left. */
+/**
+ * Sorts VMs into the order in which they must return. The VM that a host lost last comes first, so that each VM finds
+ * the host with the load that it left behind.
+ */
 export function byReturn({ takenFrom: a }: Vm, { takenFrom: b }: Vm): number {
   return (a?.load?.memoryMib ?? 0) - (b?.load?.memoryMib ?? 0);
 }

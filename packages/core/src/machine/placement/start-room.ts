@@ -1,4 +1,7 @@
-/** The start of a VM that has released its vCPUs and memory: where it finds them, or what is in the way. */
+/**
+ * Decides whether and where a VM can start after it has released its reservation of vCPUs and memory (its "room"), and
+ * explains a lack of capacity to the user.
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { firstFew } from '../../base/first-few.ts';
 import { strategyOf } from '../../model/cluster/cluster.ts';
@@ -9,7 +12,7 @@ import { formatSizeMib } from '../../model/quantity.ts';
 import { reservedResources, type Vm, vmPriority, vmResources, vmVolumes } from '../../model/vm/vm.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
 import { isDisposable, mayLoseData, placesOf } from '../../model/volume/vm-data.ts';
-import { loadsWithout, staysPut } from '../move/moving.ts';
+import { loadsWithout, whyMustStay } from '../move/moving.ts';
 import { findProject } from '../project/find.ts';
 import { withoutVms } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -20,51 +23,56 @@ import { explainMisfit } from './fit-text.ts';
 /** Maximum number of VMs that a message names. */
 const NAMED = 3;
 
-/** Whether a VM is about to give its room back. */
+/** Whether a VM is about to release its reservation. */
 function isReleasing(state: ClusterState, vm: Vm): boolean {
   return vm.deleting || isLeaving(vm) || (vm.power === 'stopped' && !keepsRoom(state.cluster, vm));
 }
 
-/** The vCPUs and memory that a host lacks for a released VM, if the VMs that `goes` selects had left. */
-function lackOn(state: ClusterState, vm: Vm, host: Host, goes: (other: Vm) => boolean): Misfit[] {
-  const loads = withoutVms(state.indexes, host.id, hostZone(host), [...state.vmsOnHost(host.id)].filter(goes));
+/**
+ * Returns the vCPU and memory misfits that a released VM would have on a host once the VMs that match the predicate
+ * have left.
+ */
+function shortagesOn(state: ClusterState, vm: Vm, host: Host, isExcluded: (other: Vm) => boolean): Misfit[] {
+  const loads = withoutVms(state.indexes, host.id, hostZone(host), [...state.vmsOnHost(host.id)].filter(isExcluded));
   return misfits(withRoom(vm), host, loads).filter(({ rule }) => rule === 'vcpu' || rule === 'memory');
 }
 
-/** Whether the scheduler may choose its host again. A start costs no data, not even that of a disposable VM. */
+/** Whether the scheduler may place the VM anew. A start must never lose data, not even that of a disposable VM. */
 function mayLeave(state: ClusterState, vm: Vm, host: Host): boolean {
-  if (!host.reachable || vm.deleting || vm.moving !== undefined || staysPut(state, vm, 'drain') !== undefined)
+  if (!host.reachable || vm.deleting || vm.moving !== undefined || whyMustStay(state, vm, 'drain') !== undefined)
     return false;
   if (mayLoseData(vm) && vmVolumes(vm).length + placesOf(vm).length > 0) return false;
   return strategyOf(state.cluster, findProject(state, projectOf(vm.name)), vm.spec.placement) !== 'manual';
 }
 
-/** Whether another host can run it without a copy of its data. */
+/** Whether another host can run the VM without copying its data. */
 function isMobile(vm: Vm): boolean {
   return vm.spec.placement.host === undefined && vmVolumes(vm).every(({ created, mirror }) => !created || mirror);
 }
 
-/** Whether a host has room for it, at the latest after a preemption. */
+/** Whether a host has capacity for the VM, if necessary after preempting disposable VMs of lower priority. */
 function canMakeRoom(state: ClusterState, vm: Vm, host: Host): boolean {
-  const goes = (other: Vm): boolean =>
+  const isExcluded = (other: Vm): boolean =>
     other.uid === vm.uid || isReleasing(state, other) || (vmPriority(other) < vmPriority(vm) && isDisposable(other));
-  const loads = withoutVms(state.indexes, host.id, hostZone(host), [...state.vmsOnHost(host.id)].filter(goes));
+  const loads = withoutVms(state.indexes, host.id, hostZone(host), [...state.vmsOnHost(host.id)].filter(isExcluded));
   const isOwn = host.id === vm.assignment?.hostId;
   return (
     misfits({ ...withRoom(vm), assignment: null }, host, isOwn ? loads : loadsWithout(state, vm, loads)).length === 0
   );
 }
 
-/** Whether a VM that lacks room on its host should leave that to the scheduler, which can use other hosts and preempt. */
+/**
+ * Whether a VM that lacks capacity on its host should go back to the scheduler, which can use other hosts and preempt.
+ */
 export function startsElsewhere(state: ClusterState, vm: Vm): boolean {
   const host = state.host(vm.assignment?.hostId);
   if (host === undefined || !mayLeave(state, vm, host)) return false;
-  if (lackOn(state, vm, host, (other) => isReleasing(state, other)).length === 0) return false;
+  if (shortagesOn(state, vm, host, (other) => isReleasing(state, other)).length === 0) return false;
   return isMobile(vm) || canMakeRoom(state, vm, host);
 }
 
-/** The ways to get room. Only VMs of its own project are named. */
-function waysText(state: ClusterState, vm: Vm, host: Host, lack: readonly Misfit[]): string {
+/** Returns advice on how to free capacity for the VM. It names only VMs of the same project. */
+function remediesText(state: ClusterState, vm: Vm, host: Host, lack: readonly Misfit[]): string {
   const { name, spec, memberOf } = vm;
   const resource = lack.some(({ rule }) => rule === 'memory') ? 'memoryMib' : 'vcpu';
   const amount = (one: Vm): number => reservedResources(one)[resource];
@@ -75,35 +83,40 @@ function waysText(state: ClusterState, vm: Vm, host: Host, lack: readonly Misfit
   const isTooSmall = lack.some((one) => 'stopped' in one && one.needed > one.capacity);
   const free = loadsWithout(state, vm);
   const other =
-    staysPut(state, vm, 'migrate') === undefined
+    whyMustStay(state, vm, 'migrate') === undefined
       ? [...state.hosts()].find((one) => one.id !== host.id && misfits(withRoom(vm), one, free).length === 0)
       : undefined;
   const flag = resource === 'vcpu' ? '--vcpu N' : '--memory SIZE';
-  const ways = [
+  const remedies = [
     !isTooSmall && `stop or move other VMs${holders.length === 0 ? '' : ` (${firstFew(holders, NAMED)})`}`,
     spec.source.kind === 'inline'
       ? `shrink it with \`n3xctl vm update ${memberOf?.set ?? name} ${flag}\``
       : 'shrink it in its flake',
     other !== undefined && `move it with \`n3xctl vm migrate ${name} --to ${other.name}\``,
   ];
-  return ways.filter(Boolean).join(', or ');
+  return remedies.filter(Boolean).join(', or ');
 }
 
-function lackText(state: ClusterState, vm: Vm, host: Host, lack: readonly Misfit[]): string {
+function shortageText(state: ClusterState, vm: Vm, host: Host, lack: readonly Misfit[]): string {
   const { vcpu, memoryMib } = vmResources(vm);
   const needs = lack.map(({ rule }) => (rule === 'vcpu' ? `${vcpu} vcpu` : `${formatSizeMib(memoryMib)} of memory`));
   const has = lack.map(explainMisfit).join(' and ');
-  return `needs ${needs.join(' and ')}, and ${host.name} ${has}. To make room, ${waysText(state, vm, host, lack)}`;
+  return `needs ${needs.join(' and ')}, and ${host.name} ${has}. To make room, ${remediesText(state, vm, host, lack)}`;
 }
 
-/** What a released VM waits for on its host, as text to follow its name. */
+/** Describes what a released VM waits for on its host. The text follows the VM's name in a message. */
 export function roomWaitText(state: ClusterState, vm: Vm, host: Host): string {
-  const lack = lackOn(state, vm, host, (other) => isReleasing(state, other));
-  return lack.length === 0 ? `waits until other VMs have made room on ${host.name}` : lackText(state, vm, host, lack);
+  const lack = shortagesOn(state, vm, host, (other) => isReleasing(state, other));
+  return lack.length === 0
+    ? `waits until other VMs have made room on ${host.name}`
+    : shortageText(state, vm, host, lack);
 }
 
-/** The VM that waits for the room which others are giving back, if that room is not enough for `vm` too. */
-function aheadOf(state: ClusterState, vm: Vm, host: Host): Vm | undefined {
+/**
+ * Returns a VM that is queued before `vm` for the capacity that other VMs are releasing, if that capacity is not enough
+ * for both.
+ */
+function vmQueuedAhead(state: ClusterState, vm: Vm, host: Host): Vm | undefined {
   const here = [...state.vmsOnHost(host.id)];
   const waiting = here
     .filter((one) => one.uid !== vm.uid && state.indexes.awaitingRoom.has(one.name) && one.moving === undefined)
@@ -118,7 +131,7 @@ function aheadOf(state: ClusterState, vm: Vm, host: Host): Vm | undefined {
   let ahead: Vm | undefined;
   for (const one of [...waiting, vm]) {
     const needs = vmResources(one);
-    // One that will not fit anyway keeps nobody from starting.
+    // A VM that will not fit anyway blocks no other start.
     if (needs.vcpu > vcpu || needs.memoryMib > memoryMib) continue;
     if (one === vm) return undefined;
     vcpu -= needs.vcpu;
@@ -128,23 +141,29 @@ function aheadOf(state: ClusterState, vm: Vm, host: Host): Vm | undefined {
   return ahead;
 }
 
-/** Two starts must not both count on the room of a VM that is shutting down. */
+/**
+ * Refuses a start if another VM already waits for the same capacity. Two starts must not both count on the reservation
+ * of a VM that is shutting down.
+ */
 function queueRefusal(state: ClusterState, vm: Vm, host: Host): Verdict | undefined {
-  const ahead = aheadOf(state, vm, host);
+  const ahead = vmQueuedAhead(state, vm, host);
   if (ahead === undefined) return undefined;
   const who = projectOf(ahead.name) === projectOf(vm.name) ? ahead.name : 'another VM';
   const message = `VM ${vm.name} cannot start: ${who} already waits for the room that is getting free on ${host.name}`;
   return no(ERROR_CODES.refused, `${message}. Stop it, or try again when it runs`, { name: vm.name, host: host.name });
 }
 
-/** Why a start would find no room; undefined if it does, or will when other VMs have shut down. */
+/**
+ * Refuses the start of a released VM for lack of capacity. Returns undefined if it fits now, or will fit once other VMs
+ * have shut down.
+ */
 export function startRefusal(state: ClusterState, vm: Vm): Verdict | undefined {
   const host = state.host(moveTargetId(vm) ?? vm.assignment?.hostId);
   if (vm.room !== 'released' || vm.deleting || host === undefined || isUnsized(vm)) return undefined;
-  const lack = lackOn(state, vm, host, (other) => isReleasing(state, other));
+  const lack = shortagesOn(state, vm, host, (other) => isReleasing(state, other));
   if (lack.length === 0) return queueRefusal(state, vm, host);
   if (startsElsewhere(state, vm) && [...state.hosts()].some((one) => canMakeRoom(state, vm, one))) return undefined;
-  return no(ERROR_CODES.refused, `VM ${vm.name} cannot start: it ${lackText(state, vm, host, lack)}`, {
+  return no(ERROR_CODES.refused, `VM ${vm.name} cannot start: it ${shortageText(state, vm, host, lack)}`, {
     name: vm.name,
     host: host.name,
     rules: lack.map(({ rule }) => rule),

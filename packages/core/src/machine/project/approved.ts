@@ -2,7 +2,10 @@
 import type { Approved } from '../../model/project/project.ts';
 import type { ProjectCommand } from './commands.ts';
 
-/** Builds each list. Undefined when all are empty. Earlier formats have no list of images, so an empty one is left out. */
+/**
+ * Builds a project's approvals by calling `listOf` for each list. Returns undefined if all are empty. An empty list of
+ * images is left out, because earlier formats have no such list.
+ */
 export function approvedOf(listOf: (list: keyof Approved) => string[]): Approved | undefined {
   const sources = listOf('sources');
   const networks = listOf('networks');
@@ -11,7 +14,7 @@ export function approvedOf(listOf: (list: keyof Approved) => string[]): Approved
   return sources.length + networks.length === 0 ? undefined : { sources, networks };
 }
 
-/** The lists after the command; undefined when all are empty. */
+/** Returns the approvals after the command has added and withdrawn entries; undefined if all lists are empty. */
 export function approvedAfter(
   before: Approved | undefined,
   { approve, withdraw }: ProjectCommand<'projectSet'>,

@@ -1,4 +1,7 @@
-/** Invariants of projects, recounted object by object. They are written from the rules, independently of `apply`. */
+/**
+ * Checks the invariants of projects by recounting their usage object by object. The checks are written from the rules,
+ * independently of `apply`.
+ */
 
 import type { Image } from '../../model/image/image.ts';
 import type { ClusterObject, ObjectChange } from '../../model/object.ts';
@@ -22,7 +25,7 @@ type Sums = Record<QuotaResource, number>;
 /** An object that counts for a project. */
 type Counted = Vm | StoredVolume | Snapshot | Image;
 
-/** A project may be beyond these maxima. Then no request may add to them. */
+/** Resources whose maximum a project may exceed. While it does, no request may increase their usage. */
 const MAY_EXCEED: readonly QuotaResource[] = ['diskMib', 'snapshotMib'];
 
 function sumOf(vms: Iterable<Vm>): Sums {
@@ -38,7 +41,10 @@ function total(numbers: readonly (number | undefined)[]): number {
   return numbers.reduce((sum: number, one) => sum + (one ?? 0), 0);
 }
 
-/** The usage of these objects. `askedMib` is the part of the snapshots that users have taken or scheduled. */
+/**
+ * Adds up the quota usage of these objects. `askedMib` is the part of the snapshot usage that users have taken or
+ * scheduled.
+ */
 function usageOf(objects: readonly Counted[]): Sums & { detachedMib: number; askedMib: number } {
   const vms = objects.filter((one) => one.kind === 'vm');
   const detached = objects.filter((one) => one.kind === 'volume').filter(({ deleting }) => deleting !== true);
@@ -66,7 +72,7 @@ function isCounted(object: ClusterObject | null | undefined): object is Counted 
   return object?.kind === 'vm' || object?.kind === 'volume' || object?.kind === 'snapshot' || object?.kind === 'image';
 }
 
-function ownerOf(object: Counted): string {
+function projectOfObject(object: Counted): string {
   return projectOf(object.kind === 'snapshot' ? object.vm : object.kind === 'volume' ? object.formerVm : object.name);
 }
 
@@ -77,7 +83,7 @@ function objectsOf(state: ClusterState, project: string): Counted[] {
     ...state.table('snapshot').all(),
     ...state.table('image').all(),
   ];
-  return all.filter((object) => ownerOf(object) === project);
+  return all.filter((object) => projectOfObject(object) === project);
 }
 
 function* vmsOf(state: ClusterState, project: string): Generator<Vm> {
@@ -88,7 +94,9 @@ function isStaying(vm: Vm): boolean {
   return vm.assignment !== null && !vm.deleting && vm.moving?.cause !== 'preempted';
 }
 
-/** Checks the sums and maxima of one project. With `changes`, it also checks the entry that made them. */
+/**
+ * Checks the usage totals and quotas of one project. With `changes`, it also checks the entry that led to this state.
+ */
 function checkProject(state: ClusterState, name: string, found: string[], changes?: readonly ObjectChange[]): void {
   const project = findProject(state, name);
   const objects = objectsOf(state, name);
@@ -107,7 +115,7 @@ function checkProject(state: ClusterState, name: string, found: string[], change
     const { guaranteed = 0, maximum = Number.POSITIVE_INFINITY } = project.quotas[resource] ?? {};
     const isWrong = (): boolean => {
       if (!inForce(state, 6)) return sumOf(vms)[resource] > maximum;
-      return !MAY_EXCEED.includes(resource) || (changes !== undefined && adds(state, name, resource, changes));
+      return !MAY_EXCEED.includes(resource) || (changes !== undefined && worsensExcess(state, name, resource, changes));
     };
     if (used[resource] > maximum && isWrong())
       found.push(`project ${name} uses ${used[resource]} ${resource}, more than ${maximum}`);
@@ -118,8 +126,11 @@ function checkProject(state: ClusterState, name: string, found: string[], change
   }
 }
 
-/** The size of the lost volumes that an entry begins to restore. They take no room, so a project may get them back. */
-function returningMib(state: ClusterState, changes: readonly ObjectChange[]): number {
+/**
+ * Returns the total size of the lost volumes that an entry begins to restore. They occupy no storage, so a project may
+ * get them back beyond its quota.
+ */
+function restoredLostMib(state: ClusterState, changes: readonly ObjectChange[]): number {
   const volumes = changes.flatMap(({ object, before }) =>
     !before && object?.kind === 'backup' ? (state.vm(object.replaces?.name)?.volumes ?? []) : [],
   );
@@ -129,15 +140,20 @@ function returningMib(state: ClusterState, changes: readonly ObjectChange[]): nu
 }
 
 /** Whether an entry has taken a project further beyond a maximum, although it could have been refused. */
-function adds(state: ClusterState, name: string, resource: QuotaResource, changes: readonly ObjectChange[]): boolean {
+function worsensExcess(
+  state: ClusterState,
+  name: string,
+  resource: QuotaResource,
+  changes: readonly ObjectChange[],
+): boolean {
   const maximum = findProject(state, name)?.quotas[resource]?.maximum ?? 0;
   const settings = changes.find((change) => change.kind === 'project' && change.name === name);
   const former = settings?.before?.kind === 'project' ? settings.before.quotas[resource]?.maximum : undefined;
   if (settings !== undefined && maximum < (former ?? Number.POSITIVE_INFINITY)) return true;
-  // A host reports the size of an image as a fact.
+  // The size that a host reports for an image is a fact, and cannot be refused.
   if (changes.some(({ object }) => object?.kind === 'event' && object.reason === 'SizeFound')) return false;
   const own = (list: readonly (ClusterObject | null | undefined)[]): Counted[] =>
-    list.filter(isCounted).filter((object) => ownerOf(object) === name);
+    list.filter(isCounted).filter((object) => projectOfObject(object) === name);
   const old = own(changes.map(({ before }) => before));
   const made = own(changes.map(({ object }) => object));
   const now = objectsOf(state, name);
@@ -145,7 +161,7 @@ function adds(state: ClusterState, name: string, resource: QuotaResource, change
   const after = usageOf(now);
   if (after[resource] <= before[resource]) return false;
   if (resource === 'snapshotMib') return after.askedMib > before.askedMib;
-  if (after.diskMib - before.diskMib <= returningMib(state, changes)) return false;
+  if (after.diskMib - before.diskMib <= restoredLostMib(state, changes)) return false;
   const isFailover = changes.some(
     ({ object, before }) => !before && object?.kind === 'volume' && object.replaced?.by === 'failover',
   );
@@ -165,18 +181,18 @@ export function checkProjects(state: ClusterState, found: string[]): void {
   }
   if (count > PROJECTS_MAX) found.push(`there are ${count} projects`);
   for (const kind of ['vm', 'volume', 'snapshot', 'image'] as const)
-    for (const one of state.table(kind).all()) names.add(ownerOf(one));
+    for (const one of state.table(kind).all()) names.add(projectOfObject(one));
   for (const name of names) checkProject(state, name, found);
 }
 
 /** Checks the projects that one entry touched. `state` is the state after the entry. */
 export function checkProjectStep(state: ClusterState, changes: readonly ObjectChange[], found: string[]): void {
   const touched = new Set<string>();
-  /** VMs that this entry preempted, by the VM that needs their room. */
+  /** The VMs that this entry preempted, by the name of the VM that needs their capacity. */
   const displaced = new Map<string, Vm[]>();
   for (const { kind, name, object, before, index } of changes) {
     if (kind === 'project') touched.add(name);
-    for (const one of [before, object]) if (isCounted(one)) touched.add(ownerOf(one));
+    for (const one of [before, object]) if (isCounted(one)) touched.add(projectOfObject(one));
     if (kind !== 'vm') continue;
     touched.add(projectOf(name));
     if (object?.kind !== 'vm' || object.moving?.cause !== 'preempted' || object.deleting) continue;
@@ -187,8 +203,8 @@ export function checkProjectStep(state: ClusterState, changes: readonly ObjectCh
   }
   for (const name of touched) checkProject(state, name, found, changes);
   for (const [by, victims] of displaced) {
-    // A report also changes a VM that is already leaving. An entry that preempts VMs always changes the VM they make
-    // room for.
+    // A report also changes a VM that was preempted earlier. An entry that really preempts VMs always changes the
+    // preempting VM too.
     if (!changes.some(({ kind, name }) => kind === 'vm' && name === by)) continue;
     checkGuarantees(state, by, victims, found);
   }

@@ -1,10 +1,9 @@
-/** Projects and their quotas. */
+/** Registers the commands, rules and invariants of projects and their quotas. */
 import { kind } from '../kind.ts';
 import { PROJECT_COMMANDS } from './commands.ts';
 import { checkProjectStep, checkProjects } from './invariants.ts';
 import { applyProjectCreate, applyProjectDelete, applyProjectSet } from './project.ts';
 
-/** Projects and their quotas. */
 export const PROJECT = kind({
   commands: PROJECT_COMMANDS,
   rules: {

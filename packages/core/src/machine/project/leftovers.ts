@@ -1,4 +1,7 @@
-/** The jobs and snapshots of a project without VMs. A later project with the same name must not get them. */
+/**
+ * Removes the backup jobs and snapshots that remain when a project is deleted. A later project with the same name must
+ * not inherit them.
+ */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { isActive } from '../../model/backup/backup-job.ts';
@@ -9,7 +12,10 @@ import { isNeeded } from '../snapshot/keeping.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { no, type Verdict } from '../verdict.ts';
 
-/** Forgets the ended jobs and the needless snapshots of a project. If it has others, it refuses and changes nothing. */
+/**
+ * Deletes the ended backup jobs and the unneeded snapshots of a project. If a job is active or a snapshot is still
+ * needed, it returns a refusal and changes nothing.
+ */
 export function clearLeftovers(tx: Transaction, name: string): Verdict | undefined {
   const { state } = tx;
   if (!inForce(state, 6)) return undefined;
@@ -20,7 +26,7 @@ export function clearLeftovers(tx: Transaction, name: string): Verdict | undefin
     return no(ERROR_CODES.refused, message, { name, job: job.name });
   }
   const snapshots = [...state.table('snapshot').all()].filter(({ vm }) => projectOf(vm) === name);
-  // Its volume now belongs to a VM of another project.
+  // A snapshot can still be needed if its volume now belongs to a VM of another project.
   const needed = snapshots.find((one) => one.purpose !== 'backup' && isNeeded(state, one));
   if (needed !== undefined) {
     const subject = volumesOf(state, needed)[0]?.volume.uid ?? needed.vm;

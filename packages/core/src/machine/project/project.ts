@@ -28,12 +28,12 @@ import { findProject } from './find.ts';
 import { clearLeftovers } from './leftovers.ts';
 import { amountText, countedUse, deletableText, QUOTA_WORDS } from './quota.ts';
 
-function about(name: string): { kind: 'project'; name: string } {
+function aboutProject(name: string): { kind: 'project'; name: string } {
   return { kind: 'project', name };
 }
 
 /** The quotas without empty entries. */
-function trimmed(quotas: Quotas): Quotas {
+function withoutEmptyQuotas(quotas: Quotas): Quotas {
   const kept: { [resource in QuotaResource]?: Quota } = {};
   for (const resource of QUOTA_RESOURCES) {
     const quota = quotas[resource];
@@ -42,7 +42,8 @@ function trimmed(quotas: Quotas): Quotas {
   return kept;
 }
 
-function merged(before: Quotas, changes: QuotaChanges): Quotas {
+/** Applies changes to quotas. An undefined value keeps the old one, and null removes it. */
+function mergeQuotas(before: Quotas, changes: QuotaChanges): Quotas {
   const after: { [resource in QuotaResource]?: Quota } = {};
   for (const resource of QUOTA_RESOURCES) {
     const change = changes[resource];
@@ -53,7 +54,7 @@ function merged(before: Quotas, changes: QuotaChanges): Quotas {
       ...(maximum === undefined || maximum === null ? {} : { maximum }),
     };
   }
-  return trimmed(after);
+  return withoutEmptyQuotas(after);
 }
 
 /** Total amount of a resource that all hosts offer to VMs; undefined for resources that hosts do not report. */
@@ -67,7 +68,7 @@ function capacityOf(state: ClusterState, resource: QuotaResource): number | unde
 /**
  * Why a project cannot have these quotas; undefined when it can. The cost grows with the number of hosts and projects.
  */
-function refusalOf(state: ClusterState, name: string, before: Quotas, after: Quotas): Verdict | undefined {
+function quotaChangeRefusal(state: ClusterState, name: string, before: Quotas, after: Quotas): Verdict | undefined {
   if (after.snapshotMib?.guaranteed !== undefined) {
     const message = `project ${name} cannot be guaranteed snapshots: give them only a maximum`;
     return no(ERROR_CODES.invalid, message, { name, resource: 'snapshotMib' });
@@ -125,7 +126,7 @@ function settingsText({ quotas, strategy, approved }: Project): string {
 /** `projectCreate`. */
 export function applyProjectCreate(tx: Transaction, command: ProjectCommand<'projectCreate'>): Verdict {
   const { name, strategy } = command;
-  const quotas = trimmed(command.quotas);
+  const quotas = withoutEmptyQuotas(command.quotas);
   const settings = { quotas, ...(strategy === undefined ? {} : { strategy }) };
   const existing = findProject(tx.state, name);
   if (existing !== undefined) {
@@ -142,7 +143,7 @@ export function applyProjectCreate(tx: Transaction, command: ProjectCommand<'pro
       name,
     });
   }
-  const refusal = refusalOf(tx.state, name, {}, quotas);
+  const refusal = quotaChangeRefusal(tx.state, name, {}, quotas);
   if (refusal !== undefined) return refusal;
   const project: Project = {
     kind: 'project',
@@ -153,12 +154,12 @@ export function applyProjectCreate(tx: Transaction, command: ProjectCommand<'pro
     ...settings,
   };
   tx.put(project);
-  tx.event(about(name), 'Created', settingsText(project));
+  tx.event(aboutProject(name), 'Created', settingsText(project));
   return done();
 }
 
-/** The project that a command changes, or the reason why it cannot. */
-function target(
+/** Finds the project that a command changes. Refuses if it does not exist, or does not match `ifModifiedIndex`. */
+function findTarget(
   tx: Transaction,
   { name, ifModifiedIndex }: { name: string; ifModifiedIndex?: number | undefined },
 ): { project: Project } | { refusal: Verdict } {
@@ -179,11 +180,11 @@ export function unknownProject(name: string): Verdict {
 
 /** `projectSet`. */
 export function applyProjectSet(tx: Transaction, command: ProjectCommand<'projectSet'>): Verdict {
-  const found = target(tx, command);
+  const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
   const { project } = found;
-  const quotas = merged(project.quotas, command.quotas);
-  const refusal = refusalOf(tx.state, project.name, project.quotas, quotas);
+  const quotas = mergeQuotas(project.quotas, command.quotas);
+  const refusal = quotaChangeRefusal(tx.state, project.name, project.quotas, quotas);
   if (refusal !== undefined) return refusal;
   const { strategy: before, approved: approvedBefore, ...rest } = project;
   const approved = approvedAfter(approvedBefore, command);
@@ -207,13 +208,13 @@ export function applyProjectSet(tx: Transaction, command: ProjectCommand<'projec
   if (same(project, next)) return unchanged();
   tx.put(next);
   if (command.withdraw !== undefined) accessChanged(tx);
-  tx.event(about(project.name), 'Changed', `${settingsText(next)}; before: ${settingsText(project)}`);
+  tx.event(aboutProject(project.name), 'Changed', `${settingsText(next)}; before: ${settingsText(project)}`);
   return done();
 }
 
 /** `projectDelete`. */
 export function applyProjectDelete(tx: Transaction, command: ProjectCommand<'projectDelete'>): Verdict {
-  const found = target(tx, command);
+  const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
   const { name } = found.project;
   if (name === DEFAULT_PROJECT) {
@@ -256,6 +257,6 @@ export function applyProjectDelete(tx: Transaction, command: ProjectCommand<'pro
   tx.delete(found.project);
   dropGrantsIn(tx, name);
   if (found.project.approved !== undefined) accessChanged(tx);
-  tx.event(about(name), 'Deleted', 'deleted');
+  tx.event(aboutProject(name), 'Deleted', 'deleted');
   return done();
 }

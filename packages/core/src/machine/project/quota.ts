@@ -19,7 +19,7 @@ import { projectOf } from '../../model/vm/vm-name.ts';
 import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume/volume.ts';
 import { imagesIn } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
-import { NO_USE, type ProjectUse, plus, stands } from '../state/project-use.ts';
+import { keepsHost, NO_USE, type ProjectUse, plus } from '../state/project-use.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 import { findProject } from './find.ts';
@@ -61,7 +61,9 @@ function settingText(resource: QuotaResource, amount: number): string {
   return resource === 'vcpu' || resource === 'vms' ? String(amount) : formatSizeMib(amount);
 }
 
-/** The usage of a project by the rules in force. Before format 6, volumes without a VM do not count. */
+/**
+ * Returns the usage that counts against a project's quotas. Before command format 6, volumes without a VM do not count.
+ */
 export function countedUse(state: ClusterState, project: string): ProjectUse {
   const use = state.indexes.projectUse(project);
   if (use.detachedMib === 0 || inForce(state, 6)) return use;
@@ -79,7 +81,7 @@ export function excesses(quotas: Quotas, used: Amounts, asked: Amounts): Excess[
   return exceeded;
 }
 
-/** `project shop may have 8 vcpu, has 6, and 4 more were asked for`. */
+/** Describes exceeded quotas, as in `project shop may have 8 vcpu at most, has 6, and 4 more are asked for`. */
 function excessText(project: string, exceeded: readonly Excess[]): string {
   const parts = exceeded.map(
     ({ resource, maximum, used, asked }) =>
@@ -88,7 +90,8 @@ function excessText(project: string, exceeded: readonly Excess[]): string {
   return `project ${project} may have ${parts.join('; and ')}`;
 }
 
-function raiseText(project: string, exceeded: readonly Excess[]): string {
+/** Returns the n3xctl command that raises the exceeded quotas far enough. */
+function raiseCommand(project: string, exceeded: readonly Excess[]): string {
   const settings = exceeded.map(
     ({ resource, used, asked }) => `${QUOTA_WORDS[resource]}=${settingText(resource, used + asked)}`,
   );
@@ -114,7 +117,7 @@ function refusal(
 ): Verdict {
   const things = [...new Set(exceeded.map(({ resource }) => deletableText(state, project, resource)))].join(' and ');
   const wayOut = `Delete ${things} of ${project}, or ask an admin to raise it`;
-  const message = `${failed}: ${excessText(project, exceeded)}. ${wayOut}: ${raiseText(project, exceeded)}`;
+  const message = `${failed}: ${excessText(project, exceeded)}. ${wayOut}: ${raiseCommand(project, exceeded)}`;
   return no(ERROR_CODES.refused, message, { name, project, quota: exceeded.map((excess) => ({ ...excess })) });
 }
 
@@ -162,7 +165,10 @@ export function dataRefusal(
   return exceeded.length === 0 ? undefined : refusal(state, project, owner, failed, exceeded);
 }
 
-/** The sizes of volumes, and the room for the snapshots that their schedules have yet to take. */
+/**
+ * Returns the quota usage of volumes: their sizes, and the space set aside for the snapshots that their schedules have
+ * yet to take.
+ */
 function volumesUse(state: ClusterState, project: string, volumes: readonly (VmVolume | StoredVolume)[]): Amounts {
   let diskMib = 0;
   let snapshotMib = 0;
@@ -179,7 +185,7 @@ export function overDiskQuotaText(state: ClusterState, project: string): string 
   const maximum = findProject(state, project)?.quotas.diskMib?.maximum;
   const { diskMib } = countedUse(state, project).used;
   if (maximum === undefined || diskMib <= maximum || !inForce(state, 6)) return undefined;
-  const raise = raiseText(project, [{ resource: 'diskMib', maximum, used: diskMib, asked: 0 }]);
+  const raise = raiseCommand(project, [{ resource: 'diskMib', maximum, used: diskMib, asked: 0 }]);
   return `project ${project} may have ${amountText('diskMib', maximum)} at most, and has ${formatSizeMib(diskMib)}. Delete ${deletableText(state, project, 'diskMib')} of ${project}, or ask an admin to raise it: ${raise}`;
 }
 
@@ -200,7 +206,7 @@ export function setQuotaExcess(
   for (let allowed = 0; allowed < count; allowed++) {
     const exceeded = excesses(quotas, used, asked);
     if (exceeded.length > 0) {
-      const wayOut = `Ask an admin to raise it: ${raiseText(project, exceeded)}`;
+      const wayOut = `Ask an admin to raise it: ${raiseCommand(project, exceeded)}`;
       return { allowed, message: `waits for quota in its project: ${excessText(project, exceeded)}. ${wayOut}` };
     }
     used = plus(used, asked, 1);
@@ -231,7 +237,7 @@ export function growthExcesses(
 export function heldText(state: ClusterState, vmName: string, exceeded: readonly Excess[]): string {
   const project = projectOf(vmName);
   const wayOut = inForce(state, 6) ? 'start it again after an admin has run' : 'raise it and start the VM again';
-  return `turned out larger than was asked for: ${excessText(project, exceeded)}; ${wayOut}: ${raiseText(project, exceeded)}`;
+  return `turned out larger than was asked for: ${excessText(project, exceeded)}; ${wayOut}: ${raiseCommand(project, exceeded)}`;
 }
 
 /**
@@ -249,7 +255,7 @@ export function protectingGuarantee(
   const own = projectOf(vm.name);
   for (const victim of victims) {
     const project = projectOf(victim.name);
-    if (project === own || !stands(victim) || !hasGuarantee(findProject(state, project))) continue;
+    if (project === own || !keepsHost(victim) || !hasGuarantee(findProject(state, project))) continue;
     lostByProject ??= new Map();
     lostByProject.set(project, plus(lostByProject.get(project) ?? NO_USE.used, quotaUse(victim), 1));
   }

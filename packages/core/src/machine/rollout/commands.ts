@@ -7,7 +7,7 @@ import { since } from '../../model/since.ts';
 import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { epoch, hostId, uid } from '../command-fields.ts';
 
-/** Maximum number of VMs in one step `overdue`. */
+/** Maximum number of VMs in one `overdue` step. */
 export const OVERDUE_MAX = 256;
 
 const index = z.int().min(1);
@@ -15,9 +15,12 @@ const message = z.string().max(1024);
 
 /** What a host reports about its part in a rollout. */
 export const rolloutReportSchema = z.discriminatedUnion('type', [
-  /** It has found the revision of the flake. All hosts build the first reported revision. */
+  /** The host has resolved the revision of the flake. All hosts build the first reported revision. */
   z.strictObject({ type: z.literal('locked'), flake: flakeRefSchema }),
-  /** It has built its new system. `unchanged`: it already runs it, also after a reboot. */
+  /**
+   * The host has built its new system. `way` says how it will activate it. `unchanged`: it already runs that system,
+   * and would also boot into it.
+   */
   z.strictObject({
     type: z.literal('built'),
     from: systemPathSchema,
@@ -26,17 +29,19 @@ export const rolloutReportSchema = z.discriminatedUnion('type', [
     changes: z.string().max(2048),
     unchanged: z.boolean(),
   }),
-  /** It cannot build the system, or may not run it. Nothing was changed. */
+  /** The host cannot build the system, or may not run it. Nothing was changed. */
   z.strictObject({ type: z.literal('failed'), message }),
-  /** Its build has failed for a reason that may pass, and it tries again. Only for the rollout of a follow. */
+  /**
+   * The host's build has failed for a reason that may be transient, and it retries. Only for the rollout of a follow.
+   */
   since(8, 'refuse', z.strictObject({ type: z.literal('retrying'), message })),
-  /** Somebody has switched it since it has built. Only for the rollout of a follow. */
+  /** Somebody has switched the host to another system since its build. Only for the rollout of a follow. */
   since(8, 'refuse', z.strictObject({ type: z.literal('drifted'), from: systemPathSchema })),
   /** The new system has passed its checks. The host asks to keep it. */
   z.strictObject({ type: z.literal('passed'), token: index }),
   /**
-   * The change is over. `kept`: the host runs the new system, otherwise the previous one. `interrupted`: it went back for
-   * another reason than the new system.
+   * The host's switch is over. `kept`: it runs the new system, otherwise the previous one. `interrupted`: it rolled
+   * back, but not because of the new system.
    */
   z.strictObject({
     type: z.literal('ended'),
@@ -47,7 +52,7 @@ export const rolloutReportSchema = z.discriminatedUnion('type', [
     /** The host has kept its new system, and its hook has failed. */
     ill: since(6, 'omit', z.literal(true).optional()),
   }),
-  /** The host has the new system, and does not pass its checks any more. */
+  /** The host runs the new system, but no longer passes its health checks. */
   z.strictObject({ type: z.literal('ill'), message }),
 ]);
 /** What a host reports about its part in a rollout. */
@@ -63,7 +68,7 @@ export const rolloutControlSchema = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('skip'), hostId }),
   /** Hosts have failed, so a user must decide. `failures`: how many. */
   z.strictObject({ type: z.literal('pause'), message }),
-  /** The only voter is next, so its vote should move. */
+  /** The only voter is the next host to update, so its vote should move to another host. */
   since(6, 'refuse', z.strictObject({ type: z.literal('yield'), hostId })),
   /** Moves a VM to a host that has rebooted. */
   since(6, 'refuse', z.strictObject({ type: z.literal('send'), hostId, name: vmNameSchema, uid, epoch })),
@@ -80,7 +85,7 @@ export const rolloutControlSchema = z.discriminatedUnion('type', [
       message,
     }),
   ),
-  /** All hosts are through. */
+  /** All hosts have finished. */
   z.strictObject({ type: z.literal('finish') }),
 ]);
 /** One step of the leader's rollout controller. */
@@ -92,7 +97,7 @@ export type ControlOf<T extends RolloutControl['type']> = Extract<RolloutControl
 export const ROLLOUT_COMMANDS = [
   /**
    * Creates a rollout over the named hosts and those with all of the labels; over all hosts when neither is given. Its
-   * hosts start to build. `plan`: nothing more until a user starts it.
+   * hosts start to build. With `plan`, they only build until a user starts the rollout.
    */
   z.strictObject({
     type: z.literal('rolloutCreate'),
@@ -103,7 +108,10 @@ export const ROLLOUT_COMMANDS = [
     select: labelsSchema.optional(),
     plan: z.boolean(),
   }),
-  /** Starts a planned rollout, or pauses, resumes or aborts one. `back`: an abort takes updated hosts back, too. */
+  /**
+   * Starts a planned rollout, or pauses, resumes or aborts one. With `back`, an abort also rolls back the updated
+   * hosts.
+   */
   z.strictObject({
     type: z.literal('rolloutSet'),
     name: nameSchema,

@@ -1,4 +1,4 @@
-/** Cordons of users on hosts that a rollout has cordoned. */
+/** Lets a user take over the cordon that a rollout has put on a host. */
 import type { Transaction } from '../state/transaction.ts';
 import { hostOf } from './guard.ts';
 

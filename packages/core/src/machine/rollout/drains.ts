@@ -1,13 +1,16 @@
-/** The drains of hosts that reboot for a rollout. */
+/** Starts, suspends and resumes the drains of hosts that reboot for a rollout. */
 import { DRAIN_PARALLEL, isDraining } from '../../model/host/drain.ts';
 import type { Host } from '../../model/host/host.ts';
 import type { Rollout } from '../../model/rollout/rollout.ts';
-import { applyHostDrain, stopEmptying } from '../host/drain.ts';
+import { applyHostDrain, cancelDrainMoves } from '../host/drain.ts';
 import { inForce } from '../in-force.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { hostsOf } from './guard.ts';
 
-/** Drains a host that has to reboot. Returns whether the rollout must end the drain again. */
+/**
+ * Drains a host that has to reboot. Returns whether the rollout must uncordon it afterwards, which is so unless it was
+ * cordoned before.
+ */
 export function startDrain(tx: Transaction, { name, cordonedSinceMs }: Host, seconds: number): boolean {
   const deadlineMs = tx.atMs + seconds * 1000;
   applyHostDrain(tx, { type: 'hostDrain', name, mode: 'drain', parallel: DRAIN_PARALLEL, deadlineMs });
@@ -20,19 +23,19 @@ export function holdDrains(tx: Transaction, rollout: Rollout): void {
   for (const { step, drained, hostId } of hostsOf(tx.state, rollout)) {
     const host = tx.state.host(hostId);
     if (step !== 'draining' || drained !== true || host?.drain === undefined) continue;
-    stopEmptying(tx, host, `rollout ${rollout.name} is paused`);
+    cancelDrainMoves(tx, host, `rollout ${rollout.name} is paused`);
     const { drain: _, ...rest } = host;
     tx.put({ ...rest, generation: host.generation + 1 });
   }
 }
 
-/** Starts the drains of a resumed rollout again, each with its whole time. */
+/** Restarts the drains of a resumed rollout, each with its full timeout. */
 export function resumeDrains(tx: Transaction, rollout: Rollout): void {
   if (!inForce(tx.state, 6)) return;
   for (const one of hostsOf(tx.state, rollout)) {
     const host = tx.state.host(one.hostId);
     if (one.step !== 'draining' || host === undefined || isDraining(host.drain)) continue;
-    // The new drain would count as a user's, which keeps the cordon.
+    // Sets `drained` again. Otherwise the new drain would count as a user's, and the host would stay cordoned.
     if (startDrain(tx, host, rollout.spec.drainSeconds) || one.drained === true) tx.put({ ...one, drained: true });
   }
 }

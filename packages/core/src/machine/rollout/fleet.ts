@@ -1,4 +1,7 @@
-/** The further limits of a rollout in a large cluster. Safety does not depend on them, so `apply` does not check them. */
+/**
+ * Paces rollouts in large clusters: limits the concurrent builds, and spaces out the updates of servers. Safety does
+ * not depend on these limits, so `apply` does not check them.
+ */
 import type { Host } from '../../model/host/host.ts';
 import type { Rollout } from '../../model/rollout/rollout.ts';
 import { memo } from '../state/memo.ts';
@@ -8,14 +11,17 @@ import { hostOf, takenHosts } from './guard.ts';
 
 /** Maximum number of hosts of a rollout that build at the same time. Each one asks the flake's origin and the binary cache. */
 export const BUILDERS_MAX = 64;
-/** Time in ms per agent until all have a relay and a spare again, after a server was away. */
+/** Time in ms, per agent, until all agents have a relay and a spare relay again after a server was away. */
 const RETURN_MS_PER_AGENT = 90;
 
 function wantsToBuild(state: ClusterState, rollout: Rollout, hostId: number): boolean {
   return hostOf(state, rollout, hostId)?.step === 'building' && state.host(hostId)?.reachable === true;
 }
 
-/** Whether a host builds only when others have finished. Confined hosts come last, because they wait for the revision. */
+/**
+ * Whether a host must wait with its build, because {@link BUILDERS_MAX} hosts are ahead of it. Confined hosts come
+ * last, because they wait for the revision.
+ */
 export function isQueuedBuilder(state: ClusterState, rollout: Rollout, hostId: number): boolean {
   if (!wantsToBuild(state, rollout, hostId)) return false;
   const { hosts } = rollout;
@@ -40,13 +46,20 @@ export function presentServers(state: ClusterState): Host[] {
   return [...state.hosts()].filter((host) => isServer(host) && host.reachable);
 }
 
-/** A server that a rollout or a lock may take from its agents at any moment. An unreachable server has lost them already. */
+/**
+ * Returns a reachable server that a rollout or a lock has taken, so that its agents may lose it at any moment. The
+ * agents of an unreachable server have lost it already.
+ */
 export const busyServer = memo((state): Host | undefined => {
   const taken = takenHosts(state);
   return presentServers(state).find(({ id }) => taken.has(id));
 });
 
-/** Time in ms between the turns of two servers. 0 if servers need no such care. `directHosts` is the option of a loop. */
+/**
+ * Returns the pause in ms between the turns of two servers, in which agents find new relays. It is 0 unless more than
+ * half of the hosts are agents and the cluster has more than `directHosts` hosts, the size up to which agents follow
+ * the leader directly.
+ */
 export function serverPauseMs(state: ClusterState, directHosts: number): number {
   if (state.hostCount <= directHosts) return 0;
   const agents = [...state.hosts()].filter((host) => !isServer(host)).length;

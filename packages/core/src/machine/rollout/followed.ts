@@ -1,4 +1,7 @@
-/** The rollouts of follows. Their follow starts them, and blocks their hosts while it is paused or its window is closed. */
+/**
+ * Rules for rollouts that a follow has started. The follow blocks their hosts while it is paused or its maintenance
+ * window is closed.
+ */
 import { type Changing, goesBack, isChanging, UNATTENDED_SINCE } from '../../model/follow/follow.ts';
 import { isWithin } from '../../model/follow/window.ts';
 import type { Rollout } from '../../model/rollout/rollout.ts';
@@ -6,7 +9,7 @@ import type { RolloutHost } from '../../model/rollout/rollout-host.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 
-/** The follow whose present commit a rollout deploys. */
+/** Returns the follow whose current commit this rollout deploys, if any. */
 export function followOf(state: ClusterState, { createdIndex }: Rollout): Changing | undefined {
   if (state.table('follow').size === 0) return undefined;
   return [...state.table('follow').all()]
@@ -14,13 +17,13 @@ export function followOf(state: ClusterState, { createdIndex }: Rollout): Changi
     .find(({ change }) => change.rollout?.createdIndex === createdIndex);
 }
 
-/** Whether a rollout gets over passing faults by itself, because no user watches it. */
+/** Whether a rollout recovers from transient faults by itself, because a follow runs it and no user watches. */
 export function isUnattended(state: ClusterState, rollout: Rollout): boolean {
   const isOpen = rollout.state === 'planned' || rollout.state === 'running';
   return isOpen && inForce(state, UNATTENDED_SINCE) && followOf(state, rollout) !== undefined;
 }
 
-/** Whether a host must build again if somebody switches it now. */
+/** Whether a host has built and still waits for its turn. If somebody switches its system now, it must build again. */
 export function awaitsTurn({ state }: Rollout, { step }: RolloutHost): boolean {
   return step === 'ready' || (step === 'unchanged' && state === 'planned');
 }
@@ -32,8 +35,8 @@ export function isWindowOpen({ settings, change }: Changing, atMs?: number): boo
 }
 
 /**
- * Why the follow of a rollout blocks a host, in one line; undefined when it does not. The window blocks neither the way back
- * nor a host that has begun to drain. A pause blocks both, but not a rollback that a user has asked for.
+ * Why the follow of a rollout blocks a host, in one line; undefined when it does not. A closed window blocks neither a
+ * rollback nor a host that has begun to drain. A pause blocks both, but not a rollback that a user has asked for.
  */
 export function followBlocker(
   state: ClusterState,

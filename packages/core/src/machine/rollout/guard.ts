@@ -25,7 +25,10 @@ export const hostsOf = memo((state, rollout: Rollout): readonly RolloutHost[] =>
   return rollout.hosts.map((hostId) => byId?.get(hostId)).filter((one) => one !== undefined);
 });
 
-/** The records that can hold up the rollout: their hosts are taken, have failed or list VMs. Usually they are few. */
+/**
+ * Returns the host records that can hold up the rollout: those that are out of service, have failed or list VMs to wait
+ * for. Usually they are few.
+ */
 export function holdingUp(state: ClusterState, rollout: Rollout): RolloutHost[] {
   return state.rolloutHosts(rollout.name)?.holdingUp() ?? [];
 }
@@ -35,7 +38,10 @@ export function hostOf(state: ClusterState, rollout: Rollout, hostId: number | u
   return hostId === undefined ? undefined : state.rolloutHosts(rollout.name)?.get(hostId);
 }
 
-/** Hosts that failed in a rollout: they went back, were never changed, or did not stay well. */
+/**
+ * Returns the hosts that failed in a rollout: they rolled back, failed before any change, or became unhealthy
+ * afterwards.
+ */
 export function failuresOf(state: ClusterState, rollout: Rollout): RolloutHost[] {
   return holdingUp(state, rollout).filter(
     ({ step, back, ill }) => back !== true && (step === 'returned' || step === 'failed' || ill === true),
@@ -69,7 +75,7 @@ function isOtherMember({ id, membership }: Host, host: Host): boolean {
   return id !== host.id && membership !== 'leaving' && membership !== 'lost';
 }
 
-/** Whether the cluster is more than this host. */
+/** Whether the cluster has a member besides this host that is neither leaving nor lost. */
 export function hasOtherMembers(state: ClusterState, host: Host): boolean {
   for (const other of state.hosts()) if (isOtherMember(other, host)) return true;
   return false;
@@ -91,7 +97,7 @@ export function whyOnlyVoter(state: ClusterState, host: Host): string | undefine
   return `${only}, and its vote cannot move while ${names} ${able.length === 1 ? 'is' : 'are'} away`;
 }
 
-/** Ids of all hosts that are away for any rollout, or under a claim on a lock. */
+/** Returns the ids of all "taken" hosts: those that are out of service for a rollout, or under a claim on a lock. */
 export function takenHosts(state: ClusterState): Set<number> {
   const taken = new Set<number>();
   for (const { holders } of state.table('lock').all()) {
@@ -109,12 +115,12 @@ export function takenHosts(state: ClusterState): Set<number> {
  * hear from.
  *
  * The other voters must be a majority without it, and one more of them must be able to fail. A group of three can never
- * spare two, so there all others must be well.
+ * spare two, so there it is enough that all others are healthy.
  */
 export function whyNeeded(state: ClusterState, host: Host, lost: readonly number[]): string | undefined {
   if (host.membership !== 'voter') return undefined;
   const voters = [...state.hosts()].filter(({ membership }) => membership === 'voter' || membership === 'leaving');
-  // Nobody else decides in this cluster. It waits until the host is back. Rollouts also ask `whyOnlyVoter`.
+  // A sole voter may be taken: the cluster then waits until it is back. Rollouts also ask `whyOnlyVoter`.
   if (voters.length === 1) return undefined;
   const taken = takenHosts(state);
   const others = voters.filter(({ id }) => id !== host.id);

@@ -4,15 +4,17 @@ import { ROLLOUTS_MAX, type Rollout } from '../../model/rollout/rollout.ts';
 import { type RolloutHost, rolloutStepSchema } from '../../model/rollout/rollout-host.ts';
 import type { ClusterState } from '../state/state.ts';
 
+/** The steps in which a host is out of service. */
 const AWAY = new Set(['draining', 'switching', 'keeping']);
 const FINISHED = new Set(['updated', 'unchanged', 'tried', 'returned', 'failed', 'skipped']);
 
-function limitOf({ spec, hosts }: Rollout): number {
+function maxUnavailableOf({ spec, hosts }: Rollout): number {
   const { maxUnavailable } = spec;
   if (typeof maxUnavailable === 'number') return maxUnavailable;
   return Math.max(1, Math.floor((hosts.length * Number(maxUnavailable.slice(0, -1))) / 100));
 }
 
+/** Whether the state's index of a rollout's hosts agrees with their records. */
 function isIndexed(state: ClusterState, { name }: Rollout, hosts: readonly RolloutHost[]): boolean {
   const index = state.rolloutHosts(name);
   const listed = index?.holdingUp() ?? [];
@@ -41,7 +43,8 @@ function checkRollout(
   if (ids.join() !== rollout.hosts.join()) wrong(`has hosts ${rollout.hosts.join()}, but records of ${ids.join()}`);
   if (!isIndexed(state, rollout, hosts)) wrong('its index differs from its records');
   const away = hosts.filter(({ step }) => AWAY.has(step));
-  if (away.length > limitOf(rollout)) wrong(`${away.length} hosts are away, and the limit is ${limitOf(rollout)}`);
+  if (away.length > maxUnavailableOf(rollout))
+    wrong(`${away.length} hosts are away, and the limit is ${maxUnavailableOf(rollout)}`);
   if (isOver(rollout) !== (rollout.finishedAtMs !== undefined))
     wrong(`is ${rollout.state}, but its end is ${rollout.finishedAtMs}`);
   if (isOver(rollout) && !hosts.every(({ step }) => FINISHED.has(step)))
@@ -97,8 +100,8 @@ function checkSlots(state: ClusterState, found: string[]): void {
   for (const slot of held) found.push(`a slot of lock ${slot} is held, but that host is not away`);
 }
 
-/** Hosts that went away from service with this change, for a rollout or under a claim on a lock. */
-function begunBy({ object, index }: ObjectChange): { readonly hostId: number; readonly host: string }[] {
+/** Returns the hosts that this change takes out of service, for a rollout or under a claim on a lock. */
+function hostsTakenBy({ object, index }: ObjectChange): { readonly hostId: number; readonly host: string }[] {
   if (object?.kind === 'rollouthost') return object.step === 'switching' && object.token === index ? [object] : [];
   if (object?.kind !== 'lock') return [];
   return object.holders.flatMap(({ hostId, rollout, token, holder }) =>
@@ -108,7 +111,7 @@ function begunBy({ object, index }: ObjectChange): { readonly hostId: number; re
 
 /** Checks that a voter is only taken while the others can lose one more, or all of them are healthy. */
 export function checkRolloutStep(state: ClusterState, changes: readonly ObjectChange[], found: string[]): void {
-  const begun = changes.flatMap(begunBy);
+  const begun = changes.flatMap(hostsTakenBy);
   if (begun.length === 0) return;
   const away = new Set<number>();
   for (const { hostId, step } of state.table('rollouthost').all()) if (AWAY.has(step)) away.add(hostId);

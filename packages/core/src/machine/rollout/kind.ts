@@ -1,4 +1,4 @@
-/** Rollouts. */
+/** Registers the commands, rules and invariants of rollouts. */
 import { kind } from '../kind.ts';
 import { ROLLOUT_COMMANDS } from './commands.ts';
 import { checkRolloutStep, checkRollouts } from './invariants.ts';

@@ -1,7 +1,10 @@
-/** The progress of rollouts: reports of hosts, and steps of the leader's controller. */
+/**
+ * Advances rollouts by applying the reports of hosts and the steps of the leader's controller. A host's "turn" is the
+ * time in which it is out of service to drain and switch to its new system.
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
-import { goesOn, isFinished, needsRevision, type Rollout } from '../../model/rollout/rollout.ts';
-import { isTaken, isThrough, type RolloutHost, type RolloutStep } from '../../model/rollout/rollout-host.ts';
+import { isFinished, isProceeding, needsRevision, type Rollout } from '../../model/rollout/rollout.ts';
+import { isHostDone, isTaken, type RolloutHost, type RolloutStep } from '../../model/rollout/rollout-host.ts';
 import { applyHostUndrain } from '../host/drain.ts';
 import { sweepImages } from '../netboot/images.ts';
 import { endTrial, wantTrialImage } from '../netboot/trials.ts';
@@ -14,16 +17,16 @@ import { hostOf, hostsOf } from './guard.ts';
 import { revisionStep } from './revision.ts';
 import { aboutRollout, movedOn, pause, setState, setStep, takeBack } from './rollout.ts';
 import { whyNotSwitch, whyNotYet } from './turns.ts';
-import { giveUpWaiting, send, settle, settled } from './vm-steps.ts';
+import { giveUpWaiting, send, settleHost, withoutVmList } from './vm-steps.ts';
 import { whoIsNotReady, withReadyVms } from './vms.ts';
 
-/** How often a host of a follow begins again after a turn that was interrupted. */
+/** Maximum number of times that a host repeats an interrupted turn in the rollout of a follow. */
 const REPEATS_MAX = 3;
 
 type ReportOf<T extends RolloutReport['type']> = Extract<RolloutReport, { type: T }>;
 
 /** The rollout that a report or step is about. */
-function find(tx: Transaction, name: string, createdIndex: number): Rollout | undefined {
+function findRollout(tx: Transaction, name: string, createdIndex: number): Rollout | undefined {
   const rollout = tx.state.table('rollout').get(name);
   return rollout?.createdIndex === createdIndex ? rollout : undefined;
 }
@@ -31,7 +34,7 @@ function find(tx: Transaction, name: string, createdIndex: number): Rollout | un
 /** `rolloutReport`. */
 export function applyRolloutReport(tx: Transaction, command: RolloutCommand<'rolloutReport'>): Verdict {
   const { name, createdIndex, hostId, report } = command;
-  const rollout = find(tx, name, createdIndex);
+  const rollout = findRollout(tx, name, createdIndex);
   const host = rollout === undefined ? undefined : hostOf(tx.state, rollout, hostId);
   if (rollout === undefined || host === undefined) return notFound('rollout', name, 'it was dropped');
   switch (report.type) {
@@ -41,7 +44,7 @@ export function applyRolloutReport(tx: Transaction, command: RolloutCommand<'rol
       tx.put({ ...rollout, locked: report.flake });
       return done();
     case 'built':
-      return built(tx, rollout, host, report);
+      return applyBuilt(tx, rollout, host, report);
     case 'failed':
       if (host.step !== 'building') return movedOn(rollout);
       setStep(tx, host, { step: 'failed', message: report.message });
@@ -57,9 +60,9 @@ export function applyRolloutReport(tx: Transaction, command: RolloutCommand<'rol
       buildAgain(tx, rollout, host, 'somebody has switched it since its build');
       return done();
     case 'passed':
-      return passed(tx, rollout, host, report);
+      return applyPassed(tx, rollout, host, report);
     case 'ended':
-      return ended(tx, rollout, host, report);
+      return applyEnded(tx, rollout, host, report);
     case 'ill':
       if (host.step !== 'updated' || host.back === true || isFinished(rollout)) return movedOn(rollout);
       if (host.ill === true) return unchanged();
@@ -69,15 +72,20 @@ export function applyRolloutReport(tx: Transaction, command: RolloutCommand<'rol
   }
 }
 
-/** The host compares the new system with the one that it runs now, and then waits for a turn. */
+/**
+ * Sends a host back to the `building` step. It compares the new system with the one that it runs now, and then waits
+ * for a turn again.
+ */
 function buildAgain(tx: Transaction, rollout: Rollout, host: RolloutHost, why: string): void {
   const { token: _token, from: _from, to: _to, way: _way, changes: _changes, yields: _yields, ...rest } = host;
   setStep(tx, rest, { step: 'building', message: why });
   tx.event(aboutRollout(rollout), 'HostRepeats', `${host.host} builds again: ${why}`, 'warning');
 }
 
-/** The last time that this host went back from this system, in any rollout that is stored. */
-function failedBefore(tx: Transaction, { hostId, rollout }: RolloutHost, to: string): string | undefined {
+/**
+ * Returns the name of another stored rollout in which this host tried the system `to` and rolled back from it, if any.
+ */
+function earlierFailedRollout(tx: Transaction, { hostId, rollout }: RolloutHost, to: string): string | undefined {
   for (const other of tx.state.table('rollout').all()) {
     if (other.name === rollout) continue;
     const one = hostOf(tx.state, other, hostId);
@@ -87,7 +95,11 @@ function failedBefore(tx: Transaction, { hostId, rollout }: RolloutHost, to: str
   return undefined;
 }
 
-function built(tx: Transaction, rollout: Rollout, host: RolloutHost, report: ReportOf<'built'>): Verdict {
+/**
+ * Records a host's build. The host becomes ready for its turn, unless it already runs that system or has rolled back
+ * from it before.
+ */
+function applyBuilt(tx: Transaction, rollout: Rollout, host: RolloutHost, report: ReportOf<'built'>): Verdict {
   if (host.step !== 'building' || revisionStep(tx.state, rollout, host.hostId) !== 'build') return movedOn(rollout);
   const { from, to, way, changes, unchanged: isUnchanged } = report;
   const found = { from, to, way, ...(changes === '' ? {} : { changes }) };
@@ -96,9 +108,9 @@ function built(tx: Transaction, rollout: Rollout, host: RolloutHost, report: Rep
     return done();
   }
   const { action, retry } = rollout.spec;
-  const before = action === 'switch' && retry !== true ? failedBefore(tx, host, to) : undefined;
+  const before = action === 'switch' && retry !== true ? earlierFailedRollout(tx, host, to) : undefined;
   if (before !== undefined) {
-    // The warning of a follow has its own way out.
+    // For a follow, the follow's warning gives the advice.
     const wayOut = followOf(tx.state, rollout) ? '' : ': change the configuration, or start the rollout with --retry';
     const message = `it rolled back from this system in rollout ${before}${wayOut}`;
     setStep(tx, host, { ...found, step: 'failed', message });
@@ -110,8 +122,11 @@ function built(tx: Transaction, rollout: Rollout, host: RolloutHost, report: Rep
   return done();
 }
 
-/** The host may keep its new system, unless the rollout was aborted to go back. */
-function passed(tx: Transaction, rollout: Rollout, host: RolloutHost, { token }: ReportOf<'passed'>): Verdict {
+/**
+ * Allows a host that has passed its checks to keep its new system, unless the rollout is rolling back or only tests the
+ * system.
+ */
+function applyPassed(tx: Transaction, rollout: Rollout, host: RolloutHost, { token }: ReportOf<'passed'>): Verdict {
   if (host.token !== token) return movedOn(rollout);
   if (host.step === 'keeping') return unchanged();
   const goesBack = rollout.state === 'returning' && host.back !== true;
@@ -120,22 +135,29 @@ function passed(tx: Transaction, rollout: Rollout, host: RolloutHost, { token }:
   return done();
 }
 
-/** Reasons and texts of events: with the new system, without it, and the same for hosts that are taken back. */
-const ENDS = {
+/**
+ * The event reason and text for each outcome of a turn. After an update: `kept`, or `gone` if the host rolled back.
+ * After a requested rollback: `back`, or `stuck` if it failed.
+ */
+const TURN_OUTCOMES = {
   kept: ['HostUpdated', 'runs its new system'],
   gone: ['HostReturned', 'rolled back to its previous system'],
   back: ['HostReturned', 'rolled back to its previous system'],
   stuck: ['HostFailed', 'could not roll back, and still runs the system of the rollout'],
 } as const;
 
-function ended(tx: Transaction, rollout: Rollout, host: RolloutHost, report: ReportOf<'ended'>): Verdict {
+/**
+ * Records the outcome of a host's turn and ends the rollout's cordon. In the rollout of a follow, an interrupted turn
+ * is repeated.
+ */
+function applyEnded(tx: Transaction, rollout: Rollout, host: RolloutHost, report: ReportOf<'ended'>): Verdict {
   const { token, kept, message } = report;
   if (host.token !== token || !isTaken(host)) return movedOn(rollout);
   let step: RolloutStep = kept ? 'updated' : 'returned';
   if (host.back === true) step = kept ? 'returned' : 'updated';
   if (rollout.spec.action === 'test' && !kept && message === '') step = 'tried';
   endTrial(tx, host, kept);
-  release(tx, host);
+  endCordon(tx, host);
   const { drained: _, ...rest } = host;
   const repeats = (host.repeats ?? 0) + 1;
   if (report.interrupted && !kept && repeats <= REPEATS_MAX && isUnattended(tx.state, rollout)) {
@@ -147,7 +169,7 @@ function ended(tx: Transaction, rollout: Rollout, host: RolloutHost, report: Rep
   setStep(tx, rest, { step, message, ...ill, ...(isInterrupted && !kept ? { interrupted: true } : {}) });
   // The rollout was aborted after this host had been allowed to keep its new system.
   if (rollout.state === 'returning' && step === 'updated' && host.back !== true) takeBack(tx, rest);
-  const [reason, text] = ENDS[host.back === true ? (kept ? 'back' : 'stuck') : kept ? 'kept' : 'gone'];
+  const [reason, text] = TURN_OUTCOMES[host.back === true ? (kept ? 'back' : 'stuck') : kept ? 'kept' : 'gone'];
   const why = message === '' ? '' : `: ${message}`;
   const isWell = (kept || step === 'tried') && report.ill !== true;
   tx.event(aboutRollout(rollout), reason, `${host.host} ${text}${why}`, isWell ? 'info' : 'error');
@@ -155,7 +177,7 @@ function ended(tx: Transaction, rollout: Rollout, host: RolloutHost, report: Rep
 }
 
 /** Lets the host take VMs again, if the rollout has cordoned it. */
-function release(tx: Transaction, { drained, hostId }: RolloutHost): void {
+function endCordon(tx: Transaction, { drained, hostId }: RolloutHost): void {
   const host = tx.state.host(hostId);
   if (drained === true && host !== undefined) applyHostUndrain(tx, { type: 'hostUndrain', name: host.name });
 }
@@ -163,15 +185,15 @@ function release(tx: Transaction, { drained, hostId }: RolloutHost): void {
 /** `rolloutControl`. */
 export function applyRolloutControl(tx: Transaction, command: RolloutCommand<'rolloutControl'>): Verdict {
   const { name, createdIndex, step } = command;
-  const rollout = find(tx, name, createdIndex);
+  const rollout = findRollout(tx, name, createdIndex);
   if (rollout === undefined || isFinished(rollout)) return movedOn({ name });
   switch (step.type) {
     case 'begin':
-      return begin(tx, rollout, step);
+      return beginTurn(tx, rollout, step);
     case 'drained':
       return drained(tx, rollout, step);
     case 'skip':
-      return skip(tx, rollout, step);
+      return skipHost(tx, rollout, step);
     case 'pause':
       if (rollout.state !== 'running') return movedOn(rollout);
       pause(tx, rollout, step.message);
@@ -181,39 +203,47 @@ export function applyRolloutControl(tx: Transaction, command: RolloutCommand<'ro
     case 'send':
       return send(tx, rollout, step);
     case 'settle':
-      return settle(tx, rollout, step);
+      return settleHost(tx, rollout, step);
     case 'overdue':
-      return leaveOut(tx, rollout, step) ?? giveUpWaiting(tx, rollout, step);
+      return skipBlockedHost(tx, rollout, step) ?? giveUpWaiting(tx, rollout, step);
     case 'finish':
-      return finish(tx, rollout);
+      return finishRollout(tx, rollout);
   }
 }
 
-/** A set that cannot spare its VMs says nothing about a new system. So a follow goes on without that host. */
-function leaveOut(tx: Transaction, rollout: Rollout, { hostId, message }: ControlOf<'overdue'>): Verdict | undefined {
+/**
+ * In the rollout of a follow, skips a host that cannot reboot because a set cannot spare its VMs. That is no fault of
+ * the new system, so the rollout continues. Returns undefined in all other cases.
+ */
+function skipBlockedHost(
+  tx: Transaction,
+  rollout: Rollout,
+  { hostId, message }: ControlOf<'overdue'>,
+): Verdict | undefined {
   const one = hostId === undefined || !isUnattended(tx.state, rollout) ? undefined : hostOf(tx.state, rollout, hostId);
   if (one?.step !== 'ready' && one?.step !== 'draining') return undefined;
-  release(tx, one);
+  endCordon(tx, one);
   const { drained: _, ...rest } = one;
   setStep(tx, rest, { step: 'skipped', message });
   tx.event(aboutRollout(rollout), 'HostSkipped', message, 'warning');
   return done();
 }
 
-/** The membership controller moves the vote of a host with this mark. */
+/** Sets `yields` on the only voter, so that the membership controller moves its vote before its turn. */
 function yieldVote(tx: Transaction, rollout: Rollout, { hostId }: ControlOf<'yield'>): Verdict {
   const one = hostOf(tx.state, rollout, hostId);
-  if ((one?.step !== 'ready' && one?.step !== 'draining') || !goesOn(rollout)) return movedOn(rollout);
+  if ((one?.step !== 'ready' && one?.step !== 'draining') || !isProceeding(rollout)) return movedOn(rollout);
   if (one.yields === true) return unchanged();
   tx.put({ ...one, yields: true });
   tx.event(aboutRollout(rollout), 'VoteMoves', `${one.host} is the only voter, so its vote moves before its turn`);
   return done();
 }
 
-function begin(tx: Transaction, rollout: Rollout, { hostId, lost }: ControlOf<'begin'>): Verdict {
+/** Gives a host its turn. A host that must reboot and has VMs drains first, if the rollout allows time for that. */
+function beginTurn(tx: Transaction, rollout: Rollout, { hostId, lost }: ControlOf<'begin'>): Verdict {
   const host = tx.state.host(hostId);
   const one = hostOf(tx.state, rollout, hostId);
-  if (host === undefined || one?.step !== 'ready' || !goesOn(rollout)) return movedOn(rollout);
+  if (host === undefined || one?.step !== 'ready' || !isProceeding(rollout)) return movedOn(rollout);
   const why = whyNotYet(tx.state, rollout, host, { lost, soaking: new Set(), atMs: tx.atMs });
   if (why !== undefined) return no(ERROR_CODES.refused, why, { name: rollout.name, host: host.name });
   const { drainSeconds } = rollout.spec;
@@ -227,14 +257,17 @@ function begin(tx: Transaction, rollout: Rollout, { hostId, lost }: ControlOf<'b
   return done();
 }
 
-/** The host switches now. The quorum may have changed while its VMs moved. */
+/**
+ * Lets a drained host switch, or skips it if the rollout was aborted. The conditions are checked again, because the
+ * quorum may have changed while its VMs moved.
+ */
 function drained(tx: Transaction, rollout: Rollout, { hostId, lost }: ControlOf<'drained'>): Verdict {
   const host = tx.state.host(hostId);
   const one = hostOf(tx.state, rollout, hostId);
   if (host === undefined || one?.step !== 'draining') return movedOn(rollout);
   const isAborted = rollout.state === 'stopping' || (rollout.state === 'returning' && one.back !== true);
   if (isAborted) {
-    release(tx, one);
+    endCordon(tx, one);
     const { drained: _, ...rest } = one;
     setStep(tx, rest, { step: 'skipped', message: 'the rollout was aborted' });
     return done();
@@ -246,13 +279,14 @@ function drained(tx: Transaction, rollout: Rollout, { hostId, lost }: ControlOf<
 }
 
 /**
- * Only hosts that have not been changed can be left out. Others count until they have reported, or are no members. After an
- * abort, the leader gives up hosts that have been silent for too long. They go back without the cluster.
+ * Skips an unreachable or removed host. A host whose turn has begun stays in the rollout until it reports or is no
+ * longer a member. After an abort, the leader also gives up on such a host if it has been silent for too long. It then
+ * rolls back without the cluster.
  */
-function skip(tx: Transaction, rollout: Rollout, { hostId }: ControlOf<'skip'>): Verdict {
+function skipHost(tx: Transaction, rollout: Rollout, { hostId }: ControlOf<'skip'>): Verdict {
   const host = tx.state.host(hostId);
   const one = hostOf(tx.state, rollout, hostId);
-  if (one === undefined || isThrough(one)) return movedOn(rollout);
+  if (one === undefined || isHostDone(one)) return movedOn(rollout);
   const isGone = host === undefined || host.membership === 'lost';
   const isGivenUp = isTaken(one) && rollout.state === 'stopping';
   if (!isGone && ((isTaken(one) && !isGivenUp) || one.back === true || host.reachable)) return movedOn(rollout);
@@ -261,19 +295,23 @@ function skip(tx: Transaction, rollout: Rollout, { hostId }: ControlOf<'skip'>):
     : isGivenUp
       ? 'the host has been unreachable since its update began: see `n3xctl host drift` when it is back'
       : 'the host was unreachable';
-  release(tx, one);
+  endCordon(tx, one);
   const { drained: _, ...rest } = one;
   setStep(tx, rest, { step: 'skipped', message });
   tx.event(aboutRollout(rollout), 'HostSkipped', `${one.host}: ${message}`, 'warning');
   return done();
 }
 
-function finish(tx: Transaction, rollout: Rollout): Verdict {
+/**
+ * Ends a rollout once all its hosts have finished. Unless it was aborted without a rollback, their VMs must be ready
+ * again too.
+ */
+function finishRollout(tx: Transaction, rollout: Rollout): Verdict {
   const all = hostsOf(tx.state, rollout);
-  if (rollout.state === 'planned' || rollout.state === 'paused' || !all.every(isThrough)) return movedOn(rollout);
-  const why = goesOn(rollout) ? whoIsNotReady(tx.state, rollout, all) : undefined;
+  if (rollout.state === 'planned' || rollout.state === 'paused' || !all.every(isHostDone)) return movedOn(rollout);
+  const why = isProceeding(rollout) ? whoIsNotReady(tx.state, rollout, all) : undefined;
   if (why !== undefined) return no(ERROR_CODES.refused, why, { name: rollout.name });
-  for (const one of all) if (one.vms !== undefined) tx.put(settled(one));
+  for (const one of all) if (one.vms !== undefined) tx.put(withoutVmList(one));
   const counts = new Map<RolloutStep, number>();
   for (const { step } of all) counts.set(step, (counts.get(step) ?? 0) + 1);
   const message = [...counts].map(([step, count]) => `${count} ${step}`).join(', ');

@@ -7,11 +7,11 @@ import type { ClusterState } from '../state/state.ts';
 type Create = Extract<Command, { type: 'rolloutCreate' }>;
 type Request = Omit<Create, 'type' | 'spec'> & Omit<RolloutSpec, 'canary'> & { readonly canary?: number | undefined };
 
-/** From this number of hosts on, one goes first unless the request says otherwise. */
+/** With at least this many hosts, a rollout has one canary by default. */
 const CANARY_FROM = 3;
 
-/** How many hosts a request selects. The log decides which ones these are. */
-function countOf(state: ClusterState, { hosts, select = {} }: Request): number {
+/** Counts the hosts that a request selects. The final selection is made when the command is applied. */
+function countSelectedHosts(state: ClusterState, { hosts, select = {} }: Request): number {
   return [...state.hosts()].filter((host) => {
     const labels = hostLabels(host);
     return (
@@ -28,7 +28,7 @@ export function rolloutCommand(state: ClusterState, request: Request): Create {
     plan,
     spec: {
       ...spec,
-      canary: canary ?? (countOf(state, request) >= CANARY_FROM ? 1 : 0),
+      canary: canary ?? (countSelectedHosts(state, request) >= CANARY_FROM ? 1 : 0),
       ...(flake === undefined ? {} : { flake }),
       ...(lock === undefined ? {} : { lock }),
       ...(lockSlots === undefined ? {} : { lockSlots }),

@@ -5,8 +5,9 @@ import { isConfined } from '../user/guarded.ts';
 import { hostsOf } from './guard.ts';
 
 /**
- * What a building host does next. A confined host must not choose code for others, so it waits for a server. If no
- * server builds, it builds the flake as the user has named it.
+ * What a building host does next. `lock` means that it resolves the flake's revision for all hosts. A confined host
+ * must not choose code for others, so it waits for a server to do that. If no server builds, it builds the flake as the
+ * user has named it.
  */
 export function revisionStep(state: ClusterState, rollout: Rollout, hostId: number): 'lock' | 'wait' | 'build' {
   if (!needsRevision(rollout)) return 'build';

@@ -1,4 +1,4 @@
-/** Requests of users about rollouts. */
+/** Applies the requests of users to create, start, pause, resume and abort rollouts. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type Host, hostLabels, NIXOS } from '../../model/host/host.ts';
 import type { Labels } from '../../model/names.ts';
@@ -9,7 +9,7 @@ import {
   type Rollout,
   type RolloutState,
 } from '../../model/rollout/rollout.ts';
-import { isTaken, isThrough, type RolloutHost } from '../../model/rollout/rollout-host.ts';
+import { isHostDone, isTaken, type RolloutHost } from '../../model/rollout/rollout-host.ts';
 import { freeSlot, takeSlot } from '../lock/slots.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -43,7 +43,7 @@ function runsNixos({ facts }: Host): boolean {
   return facts?.features.includes(NIXOS) === true;
 }
 
-function noNixos(found: readonly Host[]): Verdict {
+function nixosRefusal(found: readonly Host[]): Verdict {
   const names = found.map(({ name }) => name);
   return no(
     ERROR_CODES.refused,
@@ -52,16 +52,16 @@ function noNixos(found: readonly Host[]): Verdict {
   );
 }
 
-/** The hosts that a request names, by id. */
-function chosen(state: ClusterState, command: RolloutCommand<'rolloutCreate'>): Host[] | Verdict {
+/** Returns the hosts that a request selects, sorted by id, or a refusal. */
+function selectHosts(state: ClusterState, command: RolloutCommand<'rolloutCreate'>): Host[] | Verdict {
   const members = [...state.hosts()].filter(({ membership }) => membership !== 'leaving' && membership !== 'lost');
   const { select } = command;
   if (command.hosts === undefined) {
     const found = select === undefined ? members : members.filter((host) => matches(host, select));
-    // Nobody has named the others, so they are just left out.
+    // Hosts without NixOS are left out silently, because the user did not name them.
     const able = found.filter(runsNixos);
     if (able.length > 0) return able;
-    if (found.length > 0) return noNixos(found);
+    if (found.length > 0) return nixosRefusal(found);
     const labels = Object.entries(select ?? {}).map(([key, value]) => `${key}=${value}`);
     return no(
       ERROR_CODES.notFound,
@@ -82,14 +82,17 @@ function chosen(state: ClusterState, command: RolloutCommand<'rolloutCreate'>): 
   return [...found.values()].sort((a, b) => a.id - b.id);
 }
 
-/** The unfinished rollout that a host belongs to. An aborted one is over for each host whose part is over. */
+/**
+ * Returns the unfinished rollout that a host belongs to. An aborted rollout no longer counts for a host that has
+ * finished its part.
+ */
 export function activeOf(state: ClusterState, hostId: number | undefined): Rollout | undefined {
   if (hostId === undefined) return undefined;
   for (const rollout of state.table('rollout').all()) {
     if (isFinished(rollout) || !rollout.hosts.includes(hostId)) continue;
     const one = hostOf(state, rollout, hostId);
     const isAborted = rollout.state === 'stopping' || rollout.state === 'returning';
-    if (!isAborted || one === undefined || !isThrough(one)) return rollout;
+    if (!isAborted || one === undefined || !isHostDone(one)) return rollout;
   }
   return undefined;
 }
@@ -100,8 +103,8 @@ function drop(tx: Transaction, rollout: Rollout): void {
   tx.delete(rollout);
 }
 
-/** Makes room for one more rollout. Returns why that is impossible. */
-function makeRoom(tx: Transaction): Verdict | undefined {
+/** At the limit of stored rollouts, deletes the oldest finished one. Returns a refusal if none is finished. */
+function dropOldestIfFull(tx: Transaction): Verdict | undefined {
   const all = [...tx.state.table('rollout').all()];
   if (all.length < ROLLOUTS_MAX) return undefined;
   const [oldest] = all.filter(isFinished).sort((a, b) => a.createdIndex - b.createdIndex);
@@ -125,7 +128,7 @@ export function applyRolloutCreate(tx: Transaction, command: RolloutCommand<'rol
   if (tx.state.table('rollout').get(name) !== undefined) {
     return no(ERROR_CODES.conflict, `there is a rollout ${name} already: choose another name`, { name });
   }
-  const members = chosen(tx.state, command);
+  const members = selectHosts(tx.state, command);
   if (!Array.isArray(members)) return members;
   if (members.length === 0 || members.length > ROLLOUT_HOSTS_MAX) {
     return no(
@@ -136,7 +139,7 @@ export function applyRolloutCreate(tx: Transaction, command: RolloutCommand<'rol
     );
   }
   const without = members.filter((host) => !runsNixos(host));
-  if (without.length > 0) return noNixos(without);
+  if (without.length > 0) return nixosRefusal(without);
   const replaced = new Set<Rollout>();
   for (const host of members) {
     const active = activeOf(tx.state, host.id);
@@ -150,11 +153,11 @@ export function applyRolloutCreate(tx: Transaction, command: RolloutCommand<'rol
   }
   // A plan that nobody has started changes nothing, so it does not block a new one.
   for (const before of replaced) {
-    dropOut(tx, before);
+    skipWaitingHosts(tx, before);
     setState(tx, before, 'aborted', `replaced by ${name}`);
     tx.event(aboutRollout(before), 'Aborted', `nobody had started this plan, and ${name} replaces it`);
   }
-  const refusal = makeRoom(tx);
+  const refusal = dropOldestIfFull(tx);
   if (refusal !== undefined) return refusal;
   const { index, atMs } = tx;
   const rollout: Rollout = {
@@ -192,7 +195,7 @@ export function applyRolloutCreate(tx: Transaction, command: RolloutCommand<'rol
   return done({ name, hosts: members.length });
 }
 
-/** Gives a rollout another state. */
+/** Changes the state of a rollout, and records the time if that finishes it. */
 export function setState(tx: Transaction, rollout: Rollout, state: RolloutState, message: string): Rollout {
   const over = isFinished({ state }) ? { finishedAtMs: tx.atMs } : {};
   return tx.put({ ...rollout, state, message, ...over });
@@ -218,22 +221,25 @@ export function setStep(
   if (rollout !== undefined && before && !after) freeSlot(tx, rollout, host);
   const { retrying: _retrying, ...open } = host;
   const { mayStop: _mayStop, yields: _yields, ...lasting } = open;
-  tx.put({ ...(isThrough(change) ? lasting : open), message: '', ...change, sinceMs: tx.atMs });
+  tx.put({ ...(isHostDone(change) ? lasting : open), message: '', ...change, sinceMs: tx.atMs });
 }
 
 function wrongState({ name, state }: Rollout, action: string): Verdict {
   return no(ERROR_CODES.refused, `rollout ${name} is ${state}, so it cannot be ${action}`, { name, state });
 }
 
-/** What a user accepts by resuming a rollout: hosts that failed, and hosts that are silent since their turn. */
-function accepted(state: ClusterState, rollout: Rollout): number[] {
+/**
+ * Returns the ids of the hosts whose problems a user accepts by starting or resuming a rollout: those that failed, and
+ * those that are unreachable since their turn.
+ */
+function hostsToAccept(state: ClusterState, rollout: Rollout): number[] {
   const away = hostsOf(state, rollout).filter(
     (one) => (one.step === 'updated' || isTaken(one)) && state.host(one.hostId)?.reachable === false,
   );
   return [...failuresOf(state, rollout), ...away].map(({ hostId }) => hostId);
 }
 
-/** Gives an updated host another turn, to the system from before the rollout. */
+/** Schedules the rollback of an updated host: gives it another turn, to its system from before the rollout. */
 export function takeBack(tx: Transaction, host: RolloutHost): void {
   const { from, to, back } = host;
   // A host that was only restarted has no other system.
@@ -242,19 +248,22 @@ export function takeBack(tx: Transaction, host: RolloutHost): void {
   setStep(tx, host, { step: 'ready', ...(back === true ? {} : { from: to, to: from }), back: true });
 }
 
-/** Takes hosts that have not begun out of an aborted rollout. */
-function dropOut(tx: Transaction, rollout: Rollout): void {
+/** Marks the hosts of an aborted rollout as skipped if their turn has not begun. */
+function skipWaitingHosts(tx: Transaction, rollout: Rollout): void {
   for (const host of hostsOf(tx.state, rollout)) {
     if (host.step !== 'building' && host.step !== 'ready') continue;
     setStep(tx, host, { step: 'skipped', message: 'the rollout was aborted' });
   }
 }
 
-/** Hosts that have not begun drop out. With `back`, updated ones get another turn, to their previous system. */
+/**
+ * Aborts a rollout, and skips the hosts that have not begun. With `back`, the updated hosts get another turn to roll
+ * back. `onlyIll` limits that to the unhealthy ones.
+ */
 function abort(tx: Transaction, rollout: Rollout, back: boolean, onlyIll: boolean): Verdict {
   if (rollout.state === 'returning' || (rollout.state === 'stopping' && !back))
     return unchanged({ name: rollout.name });
-  dropOut(tx, rollout);
+  skipWaitingHosts(tx, rollout);
   const updated = back ? hostsOf(tx.state, rollout).filter(({ step }) => step === 'updated') : [];
   for (const host of updated) if (host.ill || !onlyIll) takeBack(tx, host);
   setState(tx, rollout, back ? 'returning' : 'stopping', back ? 'aborted: its hosts roll back' : 'aborted');
@@ -276,7 +285,10 @@ export function applyRolloutSet(tx: Transaction, command: RolloutCommand<'rollou
   return no(ERROR_CODES.refused, message, { name, follow: follow.name });
 }
 
-/** Starts, pauses, resumes or aborts a rollout. `onlyIll` keeps `back` from the hosts that have stayed well. */
+/**
+ * Starts, pauses, resumes or aborts a rollout. With `onlyIll`, an abort with `back` rolls back only the hosts that
+ * became unhealthy.
+ */
 export function setRollout(
   tx: Transaction,
   { name, action, back }: Omit<RolloutCommand<'rolloutSet'>, 'type'>,
@@ -291,7 +303,7 @@ export function setRollout(
       if (state === 'running') return unchanged({ name });
       if (state !== 'planned') return wrongState(rollout, 'started');
       // The user has seen which hosts failed to build.
-      setState(tx, { ...rollout, accepted: accepted(tx.state, rollout) }, 'running', '');
+      setState(tx, { ...rollout, accepted: hostsToAccept(tx.state, rollout) }, 'running', '');
       tx.event(about, 'Started', hosts(rollout.hosts.length));
       return done({ name });
     case 'pause':
@@ -304,22 +316,25 @@ export function setRollout(
     case 'resume':
       if (state === 'running') return unchanged({ name });
       if (state !== 'paused') return wrongState(rollout, 'resumed');
-      setState(tx, { ...rollout, accepted: accepted(tx.state, rollout) }, 'running', '');
+      setState(tx, { ...rollout, accepted: hostsToAccept(tx.state, rollout) }, 'running', '');
       tx.event(about, 'Resumed', 'the remaining hosts are updated');
       resumeDrains(tx, rollout);
       return done({ name });
     case 'abort': {
-      // A finished rollout can still be taken back, as long as its hosts are in no later one.
+      // A finished rollout can still be rolled back, as long as its hosts are in no later rollout.
       if (isFinished(rollout) && back !== true) return unchanged({ name });
       return (
-        (back === true ? whyNoWayBack(tx.state, rollout) : undefined) ?? reopen(tx, rollout, back === true, onlyIll)
+        (back === true ? rollbackRefusal(tx.state, rollout) : undefined) ??
+        abortOrReopen(tx, rollout, back === true, onlyIll)
       );
     }
   }
 }
 
-/** Why the hosts of a rollout cannot go back to their previous systems; undefined when they can. */
-function whyNoWayBack(state: ClusterState, rollout: Rollout): Verdict | undefined {
+/**
+ * Refuses a rollback if an updated host is or was in another rollout since, or if the command format has been raised.
+ */
+function rollbackRefusal(state: ClusterState, rollout: Rollout): Verdict | undefined {
   const { name, createdIndex } = rollout;
   const updated = hostsOf(state, rollout).filter(({ step }) => step === 'updated');
   for (const { hostId, host } of updated) {
@@ -340,8 +355,8 @@ function whyNoWayBack(state: ClusterState, rollout: Rollout): Verdict | undefine
   );
 }
 
-/** Aborts a rollout. A finished one can be aborted too. */
-function reopen(tx: Transaction, rollout: Rollout, back: boolean, onlyIll: boolean): Verdict {
+/** Aborts a rollout. A finished rollout is reopened for that, if it has changed the system of a host. */
+function abortOrReopen(tx: Transaction, rollout: Rollout, back: boolean, onlyIll: boolean): Verdict {
   if (!isFinished(rollout)) return abort(tx, rollout, back, onlyIll);
   const hasUpdated = hostsOf(tx.state, rollout).some((one) => one.step === 'updated' && one.from !== one.to);
   if (!hasUpdated) return unchanged({ name: rollout.name });

@@ -1,6 +1,6 @@
 /**
- * The turns of a rollout's hosts. The leader asks here whose turn it is, `apply` checks that host again, and users see
- * the same reasons for waiting.
+ * Decides whose turn it is in a rollout: which host may go out of service for its update next. The leader picks the
+ * host with these rules, `apply` checks that host again, and users see the same reasons for waiting.
  */
 
 import type { Host } from '../../model/host/host.ts';
@@ -16,13 +16,13 @@ import { followBlocker } from './followed.ts';
 import { holdingUp, hostOf, hostsOf, listed, newFailuresOf, whyNeeded, whyOnlyVoter } from './guard.ts';
 import { isSettling, rebootBlocker, whoIsNotReady } from './vms.ts';
 
-/** What the state does not say about the present. */
+/** The leader's current observations, which the replicated state does not hold. */
 export interface Present {
   /** Ids of hosts that the leader does not hear from. */
   readonly lost: readonly number[];
-  /** Ids of updated hosts that have not been well for the soak time yet. */
+  /** Ids of updated hosts that have not yet been healthy for the soak time. */
   readonly soaking: ReadonlySet<number>;
-  /** The length of the pause between two servers, while it lasts. */
+  /** The length of the pause between the turns of two servers. Set only while such a pause lasts. */
   readonly serverPauseMs?: number;
   /** The wall clock of the entry that gives a host its turn. */
   readonly atMs?: number;
@@ -47,8 +47,11 @@ function whoIsAway(
   return soaking.length > 0 ? `${be(soaking)} in the soak time` : undefined;
 }
 
-/** Hosts whose turn is over, and that do not count as available yet. */
-function onProbation(state: ClusterState, rollout: Rollout, now: Present): RolloutHost[] {
+/**
+ * Returns the hosts whose turn is over but that do not count as available yet, because they are soaking or getting
+ * their VMs back.
+ */
+function recoveringHosts(state: ClusterState, rollout: Rollout, now: Present): RolloutHost[] {
   const hosts = now.soaking.size === 0 ? holdingUp(state, rollout) : hostsOf(state, rollout);
   return hosts.filter((one) => now.soaking.has(one.hostId) || isSettling(one));
 }
@@ -61,31 +64,31 @@ const whatIsWrong = memo((state, rollout: Rollout): string | undefined => {
 });
 
 /** Why no host may begin now, in one line; undefined when some may. */
-function whyNobody(state: ClusterState, rollout: Rollout, now: Present): string | undefined {
+function whyNoHostBegins(state: ClusterState, rollout: Rollout, now: Present): string | undefined {
   const wrong = whatIsWrong(state, rollout);
   if (wrong !== undefined) return wrong;
   const taken = holdingUp(state, rollout).filter(isTaken);
-  const soaking = onProbation(state, rollout, now);
+  const soaking = recoveringHosts(state, rollout, now);
   const away = taken.length + soaking.length;
   const hasPassed = ({ step }: RolloutHost) => step === 'updated' || step === 'tried';
   const hosts = state.rolloutHosts(rollout.name);
-  const well = (hosts?.count('updated') ?? 0) + (hosts?.count('tried') ?? 0) - soaking.filter(hasPassed).length;
+  const passedCount = (hosts?.count('updated') ?? 0) + (hosts?.count('tried') ?? 0) - soaking.filter(hasPassed).length;
   const { canary, maxUnavailable } = rollout.spec;
   // While canaries are under way or soaking, no other host begins.
-  const areCanaries = rollout.state === 'running' && away + well >= canary && well < canary;
+  const areCanaries = rollout.state === 'running' && away + passedCount >= canary && passedCount < canary;
   const isFull = away >= shareOf(maxUnavailable, rollout.hosts.length);
   return isFull || areCanaries ? whoIsAway(state, taken, soaking) : undefined;
 }
 
 /** Why this host may not begin, although others might, in one line; undefined when it may. */
-function whyNotThisOne(state: ClusterState, rollout: Rollout, host: Host, now: Present): string | undefined {
+function whyHostWaits(state: ClusterState, rollout: Rollout, host: Host, now: Present): string | undefined {
   const locked = whyNoSlot(state, rollout, host.name);
   if (locked !== undefined) return locked;
   if (!host.reachable || now.lost.includes(host.id)) return `${host.name} is unreachable`;
   const one = hostOf(state, rollout, host.id);
   const followed = followBlocker(state, rollout, one, now.atMs);
   if (followed !== undefined) return followed;
-  // With a drain, the sets are asked for each move, and again before the reboot.
+  // With a drain, the availability of sets is checked for each move and again before the reboot, so not here.
   const blocker = one !== undefined && rollout.spec.drainSeconds === 0 ? rebootBlocker(state, one, host) : undefined;
   return (
     whyNeeded(state, host, now.lost) ??
@@ -95,8 +98,8 @@ function whyNotThisOne(state: ClusterState, rollout: Rollout, host: Host, now: P
   );
 }
 
-/** Why a server has to wait for the agents, in one line; undefined for other hosts, and after the pause. */
-function whyNoServer(state: ClusterState, host: Host, { serverPauseMs = 0 }: Present): string | undefined {
+/** Why a server must wait while agents find new relays, in one line; undefined for other hosts, and after the pause. */
+function whyServerWaits(state: ClusterState, host: Host, { serverPauseMs = 0 }: Present): string | undefined {
   if (serverPauseMs === 0 || !isServer(host)) return undefined;
   const busy = busyServer(state);
   if (busy !== undefined) return `${host.name} serves agents, so it waits while a rollout or a lock has ${busy.name}`;
@@ -130,7 +133,7 @@ export function whyNotSwitch(
 
 /** Why `host` has to wait for its turn, in one line; undefined when it may begin. */
 export function whyNotYet(state: ClusterState, rollout: Rollout, host: Host, now: Present): string | undefined {
-  return whyNobody(state, rollout, now) ?? whyNotThisOne(state, rollout, host, now);
+  return whyNoHostBegins(state, rollout, now) ?? whyHostWaits(state, rollout, host, now);
 }
 
 /**
@@ -145,7 +148,7 @@ export function nextTurn(
 ): { readonly hostId: number } | { readonly why: string; readonly held?: readonly RolloutHost[] } {
   const all = hostsOf(state, rollout);
   const ready = all.filter(({ step }) => step === 'ready');
-  const nobody = whyNobody(state, rollout, now);
+  const nobody = whyNoHostBegins(state, rollout, now);
   if (nobody !== undefined) return { why: nobody };
   let why: string | undefined;
   // When hosts build in waves, the leader is often the only ready host.
@@ -160,12 +163,12 @@ export function nextTurn(
     const reason =
       host === undefined
         ? `${one.host} is no longer a member`
-        : (whyNotThisOne(state, rollout, host, now) ?? whyNoServer(state, host, now));
+        : (whyHostWaits(state, rollout, host, now) ?? whyServerWaits(state, host, now));
     if (reason === undefined) return { hostId: one.hostId };
     why ??= reason;
   }
   if (why !== undefined) return { why, held: inOrder };
-  const away = whoIsAway(state, all.filter(isTaken), onProbation(state, rollout, now));
+  const away = whoIsAway(state, all.filter(isTaken), recoveringHosts(state, rollout, now));
   return { why: away ?? whoBuilds(state, all) };
 }
 

@@ -1,10 +1,10 @@
 /**
- * The VMs that a rollout answers for. A host that reboots lists the VMs that were ready on it, from its turn until they
- * are ready again and have returned. Since command format 6.
+ * Tracks the VMs that a rollout waits for. The record of a host that reboots lists the VMs that were ready on it, from
+ * its turn until they are ready again and have returned. Since command format 6.
  */
 import type { Host } from '../../model/host/host.ts';
 import type { Rollout } from '../../model/rollout/rollout.ts';
-import { hasNewSystem, isThrough, ROLLOUT_VMS_MAX, type RolloutHost } from '../../model/rollout/rollout-host.ts';
+import { hasNewSystem, isHostDone, ROLLOUT_VMS_MAX, type RolloutHost } from '../../model/rollout/rollout-host.ts';
 import { isHalted, type Vm } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
 import { isAvailable } from '../set/progress.ts';
@@ -20,7 +20,10 @@ export function listedVms(state: ClusterState, { vms = [] }: RolloutHost): Vm[] 
   });
 }
 
-/** The list of a host that drains or switches now. It may be empty, because a canary can get a guest from elsewhere. */
+/**
+ * Returns the `vms` field for a host that now drains or switches for a reboot: the VMs already listed, plus those that
+ * are ready on it. An empty list is kept, because a canary can get a guest from elsewhere.
+ */
 export function withReadyVms(state: ClusterState, one: RolloutHost): Pick<RolloutHost, 'vms'> {
   if (!inForce(state, 6) || one.way !== 'reboot' || state.vmCount === 0) return {};
   const ready = [...state.vmsOnHost(one.hostId)].filter((vm) => isServing(state, vm));
@@ -28,10 +31,11 @@ export function withReadyVms(state: ClusterState, one: RolloutHost): Pick<Rollou
   return { vms: vms.sort((a, b) => (a.name < b.name ? -1 : 1)).slice(0, ROLLOUT_VMS_MAX) };
 }
 
+/** Whether the rollout must wait for this listed VM to become ready. */
 function isAwaited(state: ClusterState, rollout: Rollout, vm: Vm): boolean {
   if (isServing(state, vm)) return false;
   const there = hostOf(state, rollout, vm.assignment?.hostId);
-  // It may need the way back of its host to get ready.
+  // The VM may not get ready until its host has rolled back, so waiting for it would block that rollback.
   if (there?.back === true && (there.step === 'ready' || there.step === 'draining')) return false;
   // A guest that has ended on the previous system says nothing about the new one.
   return !isHalted(vm) || (there !== undefined && hasNewSystem(there));
@@ -60,13 +64,14 @@ export function whoIsNotReady(state: ClusterState, rollout: Rollout, all: readon
 
 /** Whether the host's turn is over, and its VMs may still return. */
 export function isSettling(one: RolloutHost): boolean {
-  return one.vms !== undefined && isThrough(one);
+  return one.vms !== undefined && isHostDone(one);
 }
 
 /** Why the host may not reboot with the VMs that it has now; undefined when it may. */
 export function rebootBlocker(state: ClusterState, one: RolloutHost, host: Host): SpareBlocker | undefined {
   if (one.way !== 'reboot' || !hasOtherMembers(state, host)) return undefined;
-  // Its own VMs still count once it has its turn, because it asks again after its hook.
+  // Uses `isAvailable`, so that the host's VMs still count as ready during its turn. The host repeats this check after
+  // its hook.
   const blocker = spareBlocker(state, [...state.vmsOnHost(host.id)], undefined, isAvailable);
   return one.mayStop === true && blocker?.improves === false ? undefined : blocker;
 }

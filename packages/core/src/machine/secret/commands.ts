@@ -1,4 +1,7 @@
-/** Commands about secrets. None of them contains a plain value or a private key. */
+/**
+ * Commands about secrets. None of them contains a plain value or a private key. A "wrap" is the data key of a secret,
+ * encrypted for one reader.
+ */
 import { z } from 'zod';
 import {
   followSchema,
@@ -21,9 +24,15 @@ const wraps = z.array(wrapSchema).max(WRAPS_PER_COMMAND);
 /** The `changedIndex` of the secret that the proposing host saw; 0 if it saw none. */
 const baseIndex = z.int().min(0);
 
-/** Commands about secrets. `draft` is the host's work on a request, and differs between its retries. */
+/**
+ * Commands about secrets. `draft` holds what the proposing host has prepared for the request, and differs between its
+ * retries.
+ */
 export const SECRET_COMMANDS = [
-  /** Without `draft.value`, the value is the same as before. With `rotate`, it must replace another one. */
+  /**
+   * Sets a secret. Without `draft.value`, the value stays the same. With `rotate`, it must replace a different,
+   * existing value.
+   */
   z.strictObject({
     type: z.literal('secretSet'),
     name,

@@ -5,7 +5,10 @@ import { findProject } from '../project/find.ts';
 import type { ClusterState } from '../state/state.ts';
 import { secretsOfSet, secretUses } from './uses.ts';
 
-/** Used secrets exist, in projects that exist. Only members have wraps, and each of them is on record. */
+/**
+ * Checks that every secret in use exists, and that every secret's project exists. Also checks the wraps (the data key,
+ * encrypted for one reader): one per reader, for members only, and each host with one is recorded in `toldHostIds`.
+ */
 export function checkSecrets(state: ClusterState, found: string[]): void {
   const secrets = state.table('secret');
   const ofBmcs = [...state.hosts()].flatMap(({ powerMethod: one }) => (one?.type === 'ipmi' ? one.secret : []));

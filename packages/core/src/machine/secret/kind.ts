@@ -1,11 +1,10 @@
-/** Secrets, and the keys that open them. */
+/** Registers the commands, rules and invariants of secrets and of the keys that open them. */
 import { kind } from '../kind.ts';
 import { SECRET_COMMANDS } from './commands.ts';
 import { checkSecrets } from './invariants.ts';
 import { applySecretDelete, applySecretDeliver, applySecretSet } from './secret.ts';
 import { applyHostSealKeys, applySecretRecovery, applySecretWrap } from './wraps.ts';
 
-/** Secrets, and the keys that open them. */
 export const SECRET = kind({
   commands: SECRET_COMMANDS,
   rules: {

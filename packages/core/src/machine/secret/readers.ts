@@ -1,4 +1,8 @@
-/** Who may read a secret. Servers use these rules to make wraps, and `apply` uses them to check each wrap. */
+/**
+ * Decides who may read a secret. A secret's value is encrypted with a data key, and a "wrap" is that key encrypted for
+ * one reader's public key (its "recipient"). Servers use these rules to make wraps, and `apply` uses them to check each
+ * wrap.
+ */
 
 import type { Host } from '../../model/host/host.ts';
 import { moveTargetId } from '../../model/move/move.ts';
@@ -29,17 +33,21 @@ export function canOpen({ id, sealKeys = [] }: Host, { wraps }: Pick<Secret, 'wr
   return wraps.some(({ hostId, recipient }) => hostId === id && sealKeys.includes(recipient));
 }
 
-/** Whether no server can open it. */
+/** Whether no server can open the secret. */
 export function isLocked(state: ClusterState, secret: Pick<Secret, 'wraps'>): boolean {
   return !servers(state).some((host) => canOpen(host, secret));
 }
 
-/** Whether the cluster's recovery key opens it. */
+/** Whether the cluster's recovery key opens the secret. */
 export function isRecoverable(state: ClusterState, { wraps }: Secret): boolean {
   return wraps.some(({ hostId, recipient }) => hostId === RECOVERY && recipient === state.cluster?.recoveryRecipient);
 }
 
-function entitled(state: ClusterState, secret: Readable, uses: SecretUses): Host[] {
+/**
+ * Returns the hosts that may read a secret: all but agents, the hosts that run or are receiving its VMs, and the hosts
+ * that it is delivered to.
+ */
+function entitledHosts(state: ClusterState, secret: Readable, uses: SecretUses): Host[] {
   if (secret.hosts === 'all') return [...state.hosts()];
   const ofVms = new Set((uses.get(secret.name) ?? []).flatMap((vm) => [vm.assignment?.hostId, moveTargetId(vm)]));
   const others = [...[...ofVms].map((id) => state.host(id)), ...secret.hosts.map((name) => state.hostByName(name))];
@@ -59,12 +67,12 @@ export function targetReaders(state: ClusterState): Reader[] {
   );
 }
 
-/** The readers that need a wrap. A lost or leaving host gets no new one, because it may be in other hands. */
+/** Returns the readers that need a new wrap. A lost or leaving host gets none, because it may be compromised. */
 export function missingReaders(state: ClusterState, secret: Readable, uses: SecretUses): Reader[] {
   const all = [
     { hostId: RECOVERY, recipient: state.cluster?.recoveryRecipient },
     ...targetReaders(state),
-    ...entitled(state, secret, uses)
+    ...entitledHosts(state, secret, uses)
       .filter(isInGroup)
       .map(({ id, sealKeys }) => ({ hostId: id, recipient: sealKeys?.[0] })),
   ];
@@ -74,7 +82,10 @@ export function missingReaders(state: ClusterState, secret: Readable, uses: Secr
   );
 }
 
-/** The secret with these wraps in the place of their readers' earlier ones. */
+/**
+ * Returns the secret with these wraps added, each replacing its reader's earlier wrap. Their hosts are added to
+ * `toldHostIds`, the hosts that could ever read this version.
+ */
 export function addWraps(secret: Secret, added: readonly Wrap[]): Secret {
   const wraps = [...new Map([...secret.wraps, ...added].map((wrap) => [readerOf(wrap), wrap])).values()];
   const informed = new Set([...secret.toldHostIds, ...added.map(({ hostId }) => hostId)]);
@@ -82,14 +93,17 @@ export function addWraps(secret: Secret, added: readonly Wrap[]): Secret {
   return { ...secret, wraps, toldHostIds: [...informed] };
 }
 
-/** The secret with the offered wraps that are missing, and without unneeded ones. A locked secret keeps all its wraps. */
+/**
+ * Returns the secret with those offered wraps that it lacks, and without the wraps that are no longer needed. A secret
+ * that no server can open keeps all its wraps.
+ */
 export function rewrapped(state: ClusterState, secret: Secret, offered: readonly Wrap[], uses: SecretUses): Secret {
   const missing = offered.length === 0 ? [] : missingReaders(state, secret, uses);
   const next = addWraps(
     secret,
     offered.filter((wrap) => missing.some((reader) => isSameReader(reader, wrap))),
   );
-  // A wrap that came too late is still in the log, where its host can read it.
+  // Records the hosts of rejected wraps too. Such a wrap is still in the log, where its host can read it.
   const { toldHostIds } = addWraps(
     secret,
     offered.filter(({ hostId }) => state.host(hostId) !== undefined),
@@ -98,12 +112,15 @@ export function rewrapped(state: ClusterState, secret: Secret, offered: readonly
   const kept = new Set([
     RECOVERY,
     ...targetReaders(state).map(readerOf),
-    ...entitled(state, secret, uses).map(({ id }) => id),
+    ...entitledHosts(state, secret, uses).map(({ id }) => id),
   ]);
   return { ...next, toldHostIds, wraps: next.wraps.filter((wrap) => kept.has(readerOf(wrap))) };
 }
 
-/** The work of a server: the secrets that it can open and whose wraps are not as they should be. */
+/**
+ * Returns the secrets that this server can open and that have missing or surplus wraps, each with the readers that lack
+ * one.
+ */
 export function wrapWork(
   state: ClusterState,
   hostId: number,
@@ -121,8 +138,8 @@ export function wrapWork(
 }
 
 /**
- * The keys that a host must keep. `held` has its newest key first. Once the cluster knows the newest, `apply` takes
- * no more wraps for the others. So a key without wraps is never needed again.
+ * Returns the seal keys that a host must keep. `held` has its newest key first. Once the cluster knows the newest,
+ * `apply` accepts no more wraps for the others, so an old key without wraps is never needed again.
  */
 export function neededKeys(state: ClusterState, hostId: number, held: readonly string[]): readonly string[] {
   if (held.length < 2 || state.host(hostId)?.sealKeys?.[0] !== held[0]) return held;

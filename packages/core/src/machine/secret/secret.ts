@@ -1,4 +1,7 @@
-/** Requests of users about secrets. */
+/**
+ * Applies the requests of users to set, delete and deliver secrets. A secret's `follow` field says whether its VMs
+ * restart for a new version.
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Secret } from '../../model/secret/secret.ts';
 import { PROJECT_SECRETS_MAX, SECRETS_MAX } from '../../model/secret/secret-limits.ts';
@@ -27,15 +30,18 @@ function changedMeanwhile(name: string): Verdict {
 function creationRefusal(state: ClusterState, name: string): Verdict | undefined {
   const project = projectOf(name);
   if (findProject(state, project) === undefined) return unknownProject(project);
-  const full = (what: string, most: number): Verdict =>
-    no(ERROR_CODES.refused, `${what} has ${most} secrets, which is its limit: delete one first`, { name });
+  const full = (what: string, maximum: number): Verdict =>
+    no(ERROR_CODES.refused, `${what} has ${maximum} secrets, which is its limit: delete one first`, { name });
   if (state.table('secret').size >= SECRETS_MAX) return full('the cluster', SECRETS_MAX);
   const isFull = secretsIn(state, project).length >= PROJECT_SECRETS_MAX;
   return isFull ? full(`project ${project}`, PROJECT_SECRETS_MAX) : undefined;
 }
 
-/** Restarts single VMs immediately, and the members of sets one after the other. Returns the number of VMs. */
-function restartUsers(tx: Transaction, { name, version }: Secret, vms: readonly Vm[]): number {
+/**
+ * Restarts the running VMs that use a secret: single VMs immediately, and the members of sets one after the other.
+ * Returns the number of VMs.
+ */
+function restartVms(tx: Transaction, { name, version }: Secret, vms: readonly Vm[]): number {
   const running = vms.filter(
     ({ power, deleting, assignment }) => power === 'running' && !deleting && assignment !== null,
   );
@@ -50,6 +56,7 @@ function restartUsers(tx: Transaction, { name, version }: Secret, vms: readonly 
   return running.length;
 }
 
+/** Handles a `secretSet` with an unchanged value, which can only change `follow`. */
 function keepValue(
   tx: Transaction,
   secret: Secret,
@@ -97,7 +104,7 @@ export function applySecretSet(tx: Transaction, command: SecretCommand<'secretSe
   if (isLocked(state, secret)) return changedMeanwhile(name);
   tx.put(secret);
   tx.event({ kind: 'secret', name }, known === undefined ? 'Created' : 'Rotated', `version ${version}`);
-  return done({ version, restarts: secret.follow === 'restart' ? restartUsers(tx, secret, uses.get(name) ?? []) : 0 });
+  return done({ version, restarts: secret.follow === 'restart' ? restartVms(tx, secret, uses.get(name) ?? []) : 0 });
 }
 
 /** `secretDelete`. */
@@ -128,7 +135,7 @@ export function applySecretDeliver(tx: Transaction, command: SecretCommand<'secr
   const unknown = hosts === 'all' ? undefined : hosts.find((host) => tx.state.hostByName(host) === undefined);
   if (unknown !== undefined) return notFound('host', unknown, '`n3xctl host list` shows all hosts');
   const { droppedHosts = [], ...rest } = secret;
-  // The user cannot name a host that has yet to join again.
+  // Keeps the names of removed hosts that have not joined again, because the user cannot name them in a new list.
   const isChoice = hosts !== 'all' && hosts.length > 0;
   const absent = isChoice ? droppedHosts.filter((host) => tx.state.hostByName(host) === undefined) : [];
   if (same(hosts, secret.hosts) && same(absent, droppedHosts)) return unchanged();

@@ -1,4 +1,7 @@
-/** Changes of the readers of secrets: new wraps, new keys, and hosts that go. */
+/**
+ * Changes who can read secrets: applies new wraps, new keys and the removal of hosts. A "wrap" is the data key of a
+ * secret, encrypted for one reader.
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host/host.ts';
 import { EXPOSED_BY_MAX, SECRET_HOSTS_MAX, type Secret } from '../../model/secret/secret.ts';
@@ -67,7 +70,10 @@ export function lastReaderRefusal(state: ClusterState, host: Host): Verdict | un
   return no(ERROR_CODES.refused, message, { name: host.name });
 }
 
-/** Takes a removed host off all secrets, and marks each secret that it could ever read. It can be repeated. */
+/**
+ * Takes a removed host off all secrets, and marks each secret that it could ever read as exposed. Calling it again
+ * changes nothing.
+ */
 export function exposeSecrets(tx: Transaction, host: Host): void {
   let count = 0;
   for (const secret of [...tx.state.table('secret').all()]) {

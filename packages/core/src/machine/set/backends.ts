@@ -1,4 +1,4 @@
-/** The members of a set to which its name and its ports lead. */
+/** Selects the backends of a set: the members that get the connections to the set's name and ports. */
 
 import { isConnected } from '../../model/network/vm-address.ts';
 import type { Vm } from '../../model/vm/vm.ts';
@@ -19,8 +19,8 @@ export function isSteady(state: ClusterState, vm: Vm): boolean {
 }
 
 /**
- * The members that get new connections. Without a steady one, any ready guest is better than none. The last choice is
- * a guest that was ready when its host was last heard: perhaps only n3xd is down there.
+ * Returns the members that get new connections: the steady ones, or else all ready ones. The last resort is guests that
+ * were ready when their host became unreachable, because perhaps only n3xd is down there.
  */
 export function backends(state: ClusterState, members: readonly Vm[]): readonly Vm[] {
   const ready = members.filter(({ assignment, status }) => assignment !== null && status.phase === 'running');

@@ -1,4 +1,4 @@
-/** Sets of VMs. */
+/** Registers the commands, rules and invariants of sets of VMs. */
 import { kind } from '../kind.ts';
 import { VM_SET_COMMANDS } from './commands.ts';
 import { checkSets } from './invariants.ts';
@@ -12,7 +12,6 @@ import {
 } from './set.ts';
 import { applyVmSetStep } from './step.ts';
 
-/** Sets of VMs. */
 export const VM_SET = kind({
   commands: VM_SET_COMMANDS,
   rules: {

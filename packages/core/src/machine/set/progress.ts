@@ -21,7 +21,7 @@ import type { ClusterState } from '../state/state.ts';
 import { effectivePhase } from '../vm/effective.ts';
 import { draftVm, specRefusal } from '../vm/vm.ts';
 
-/** One place of a set, and the VM that fills it. */
+/** One numbered slot of a set, such as `web-0`, and the member that fills it. */
 export interface Place {
   readonly ordinal: number;
   readonly name: string;
@@ -52,11 +52,11 @@ export interface SetProgress {
   readonly updated: number;
   readonly unavailable: number;
   readonly unproven: number;
-  /** Why the next member cannot be created, if places are empty. */
+  /** Why the next member cannot be created, for lack of quota or any other reason. Set only if a place is empty. */
   readonly noRoom?: string;
 }
 
-/** Whether a VM should run a new build that has not proved itself yet. */
+/** Whether a VM should run a new build with which it has not been ready yet. */
 export function isUnproven(vm: Vm): boolean {
   return vm.revision?.state === 'pending' && vm.power === 'running' && !vm.deleting;
 }
@@ -77,11 +77,16 @@ export function isAvailable(state: ClusterState, vm: Vm): boolean {
   return effectivePhase(vm, state.host(vm.assignment.hostId)) === 'running';
 }
 
+/** Whether the VM should run, no deletion, departure or restart is pending, and its build is not pending or failed. */
 function isUndisturbed(vm: Vm): boolean {
   if (vm.deleting || isLeaving(vm) || vm.power !== 'running' || isRestarting(vm)) return false;
   return vm.revision === undefined || vm.revision.state === 'ready';
 }
 
+/**
+ * Whether the VM was available at its host's last report, even if that host is unreachable now. Always false before
+ * command format 6.
+ */
 function wasAvailable(state: ClusterState, vm: Vm): boolean {
   if (vm.assignment === null || !isUndisturbed(vm) || !inForce(state, 6)) return false;
   return vm.status.phase === 'running';
@@ -127,13 +132,13 @@ export function setProgress(state: ClusterState, set: VmSet): SetProgress {
     updated: count(({ updated }) => updated),
     unavailable: places.length - ready,
     unproven: count(({ unproven }) => unproven),
-    ...noRoom(state, set, places),
+    ...whyNoNewMember(state, set, places),
   };
 }
 
 /**
- * The revision for the new member `name`: the last good one. If no VM can have that any more, it is the current one, which
- * could otherwise never prove itself.
+ * Returns the template revision for the new member `name`: normally the last good one. If a new VM with that revision
+ * would be refused, it returns the pending current revision, which could otherwise never become ready.
  */
 export function revisionForNew(state: ClusterState, set: VmSet, name: string): TemplateRevision | undefined {
   const good = templateRevision(set, set.good);
@@ -145,7 +150,7 @@ export function revisionForNew(state: ClusterState, set: VmSet, name: string): T
 }
 
 /** Why `apply` would refuse one more member: for a quota, a full network, a lost image, or any other reason. */
-function noRoom(state: ClusterState, set: VmSet, places: readonly Place[]): Pick<SetProgress, 'noRoom'> {
+function whyNoNewMember(state: ClusterState, set: VmSet, places: readonly Place[]): Pick<SetProgress, 'noRoom'> {
   const name = places.find(({ vm, taken }) => vm === undefined && !taken)?.name;
   const template = name === undefined ? undefined : revisionForNew(state, set, name)?.template;
   if (template === undefined || name === undefined || state.cluster === undefined) return {};
@@ -179,7 +184,7 @@ export function whyNotTouch(set: VmSet, progress: SetProgress, place: Place): st
   const others = progress.places.filter((other) => other !== place);
   const unproven = others.filter((other) => other.unproven);
   if (unproven.length + 1 > maxUnavailable) {
-    return `${named(unproven)} ${unproven.length === 1 ? 'has' : 'have'} to get ready first`;
+    return `${namesText(unproven)} ${unproven.length === 1 ? 'has' : 'have'} to get ready first`;
   }
   // Taking down a member that is already down does not make things worse.
   const down = others.filter((other) => !other.available);
@@ -189,14 +194,14 @@ export function whyNotTouch(set: VmSet, progress: SetProgress, place: Place): st
   return undefined;
 }
 
-function named(places: readonly Place[]): string {
+function namesText(places: readonly Place[]): string {
   const names = places.map(({ name }) => name);
   return firstFew(names, 3);
 }
 
 /** For example "web-0 is", or "web-0, web-1 are". */
 function namedAre(places: readonly Place[]): string {
-  return `${named(places)} ${places.length === 1 ? 'is' : 'are'}`;
+  return `${namesText(places)} ${places.length === 1 ? 'is' : 'are'}`;
 }
 
 /**
@@ -265,13 +270,13 @@ function remainingWorkText(set: VmSet, { places, excess }: SetProgress, outdated
 
 /** The next member to restart, in the same order as for updates; undefined when none may be restarted now. */
 export function nextToRestart(set: VmSet, progress: SetProgress): Place | undefined {
-  return foremost(
+  return pickNext(
     progress.places.filter((place) => !place.restarted && whyNotTouch(set, progress, place) === undefined),
   );
 }
 
-/** Members that are already down come first, then the highest numbers. */
-function foremost(places: readonly Place[]): Place | undefined {
+/** Picks the member to handle next. Members that are already down come first, then the highest numbers. */
+function pickNext(places: readonly Place[]): Place | undefined {
   return places.findLast(({ available }) => !available) ?? places.at(-1);
 }
 
@@ -280,7 +285,7 @@ function foremost(places: readonly Place[]): Place | undefined {
  * may be updated now.
  */
 export function nextToUpdate(set: VmSet, progress: SetProgress): Place | undefined {
-  return foremost(
+  return pickNext(
     progress.places.filter((place) => !place.updated && whyNotUpdate(set, progress, place) === undefined),
   );
 }

@@ -1,4 +1,4 @@
-/** Requests of users about VM sets. The leader then works on the set step by step; see `step.ts`. */
+/** Applies the requests of users about VM sets. The leader then works on the set step by step; see `step.ts`. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { neededImages, newUses, specImages } from '../../model/image/image-uses.ts';
@@ -124,7 +124,7 @@ function beingDeleted(set: VmSet): Verdict {
 }
 
 /** The set that a command changes, or the reason why it cannot. */
-function target(
+function findTarget(
   tx: Transaction,
   command: { name: string; ifGeneration?: number | undefined },
 ): { set: VmSet } | { refusal: Verdict } {
@@ -140,7 +140,7 @@ function target(
 
 /** `vmSetScale`. */
 export function applyVmSetScale(tx: Transaction, command: VmSetCommand<'vmSetScale'>): Verdict {
-  const found = target(tx, command);
+  const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
   const { set } = found;
   const { replicas } = command;
@@ -162,7 +162,8 @@ function withRevision(set: VmSet, more: TemplateRevision): TemplateRevision[] {
   return all;
 }
 
-function closed(revisions: readonly TemplateRevision[], number: number): TemplateRevision[] {
+/** Marks the revision `number` as replaced, if it is still pending. */
+function markReplaced(revisions: readonly TemplateRevision[], number: number): TemplateRevision[] {
   return revisions.map((one) =>
     one.number === number && one.outcome === 'pending' ? { ...one, outcome: 'replaced' } : one,
   );
@@ -170,7 +171,7 @@ function closed(revisions: readonly TemplateRevision[], number: number): Templat
 
 /** `vmSetUpdate`. */
 export function applyVmSetUpdate(tx: Transaction, command: VmSetCommand<'vmSetUpdate'>): Verdict {
-  const found = target(tx, command);
+  const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
   const { set } = found;
   const { template, rebuild, maxUnavailable = set.maxUnavailable, onFailure = set.onFailure } = command;
@@ -178,9 +179,9 @@ export function applyVmSetUpdate(tx: Transaction, command: VmSetCommand<'vmSetUp
   if (now === undefined)
     return no(ERROR_CODES.internal, `the set ${set.name} has lost revision ${set.current}`, { name: set.name });
   const limits = { maxUnavailable, onFailure };
-  const wider = set.maxUnavailable !== maxUnavailable || set.onFailure !== onFailure;
+  const limitsChanged = set.maxUnavailable !== maxUnavailable || set.onFailure !== onFailure;
   if (!rebuild && same(now.template, template)) {
-    if (!wider) return unchanged();
+    if (!limitsChanged) return unchanged();
     tx.put({ ...set, ...limits, generation: set.generation + 1 });
     tx.event(aboutSet(set.name), 'Changed', `at most ${maxUnavailable} unavailable at once, on failure ${onFailure}`);
     return done();
@@ -207,7 +208,7 @@ export function applyVmSetUpdate(tx: Transaction, command: VmSetCommand<'vmSetUp
   };
   // Until the first revision has been ready there is nothing to fall back to, so new members get the newest one.
   const good = templateRevision(set, set.good)?.outcome === 'ready' ? set.good : number;
-  const revisions = closed(withRevision({ ...set, good }, more), set.current);
+  const revisions = markReplaced(withRevision({ ...set, good }, more), set.current);
   tx.put({ ...set, ...limits, good, current: number, revisions, generation: set.generation + 1 });
   tx.event(aboutSet(set.name), 'UpdateRequested', `revision ${number}, at most ${maxUnavailable} unavailable at once`);
   return done({ revision: number });
@@ -215,7 +216,7 @@ export function applyVmSetUpdate(tx: Transaction, command: VmSetCommand<'vmSetUp
 
 /** `vmSetRollback`. */
 export function applyVmSetRollback(tx: Transaction, command: VmSetCommand<'vmSetRollback'>): Verdict {
-  const found = target(tx, command);
+  const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
   const { set } = found;
   const ready = set.revisions.filter(({ outcome, number }) => outcome === 'ready' && number !== set.current);
@@ -236,13 +237,13 @@ export function applyVmSetRollback(tx: Transaction, command: VmSetCommand<'vmSet
     clusterPortRefusal(tx.state, { kind: 'set', name: set.name }, back.template) ??
     imageRefusal(tx.state, set.name, newUses(neededImages(set), specImages(back.template)));
   if (missing !== undefined) return missing;
-  goBack(tx, set, back.number, set.generation + 1);
+  rollBackSet(tx, set, back.number, set.generation + 1);
   tx.event(aboutSet(set.name), 'RollbackRequested', `from revision ${set.current} back to ${back.number}`);
   return done({ revision: back.number });
 }
 
-function goBack(tx: Transaction, set: VmSet, to: number, generation: number): VmSet {
-  const revisions = closed(set.revisions, set.current);
+function rollBackSet(tx: Transaction, set: VmSet, to: number, generation: number): VmSet {
+  const revisions = markReplaced(set.revisions, set.current);
   return tx.put({ ...set, revisions, current: to, good: to, generation });
 }
 
@@ -260,7 +261,7 @@ export function membersOf(state: ClusterState, set: VmSet): Vm[] {
  * `vmSetRun`. Starts and stops affect all members at the same time. Restarts happen one after the other, like updates.
  */
 export function applyVmSetRun(tx: Transaction, command: VmSetCommand<'vmSetRun'>): Verdict {
-  const found = target(tx, command);
+  const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
   const { set } = found;
   const { name } = set;
@@ -300,7 +301,7 @@ export function applyVmSetDelete(tx: Transaction, command: VmSetCommand<'vmSetDe
     for (const vm of late) tx.put(keepingVolumes(vm));
     return late.length === 0 ? unchanged() : done();
   }
-  const found = target(tx, command);
+  const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
   const { set } = found;
   tx.put({ ...set, deleting: true, generation: set.generation + 1 });
@@ -326,8 +327,11 @@ export function removeMember(tx: Transaction, vm: Vm): boolean {
   return true;
 }
 
-/** The settings of a failed revision go with its build, and no request is there to get a note. */
-function returningSettings(set: VmSet): string {
+/**
+ * Returns the end of the event's message, which names the settings that an automatic rollback reverts along with the
+ * build. There is no request whose answer could tell the user.
+ */
+function revertedSettingsText(set: VmSet): string {
   const failed = templateRevision(set, set.current);
   const good = templateRevision(set, set.good);
   const settings = failed && good ? changedSettings(failed.template, good.template) : [];
@@ -345,8 +349,8 @@ export function memberFailed(tx: Transaction, vm: Vm, why: string): void {
   );
   const back = set.onFailure === 'rollback' && set.good !== set.current;
   const failed = { ...set, revisions };
-  if (back) goBack(tx, failed, set.good, set.generation);
+  if (back) rollBackSet(tx, failed, set.good, set.generation);
   else tx.put(failed);
-  const then = back ? `all VMs roll back to revision ${set.good}${returningSettings(set)}` : 'no other VM gets it';
+  const then = back ? `all VMs roll back to revision ${set.good}${revertedSettingsText(set)}` : 'no other VM gets it';
   tx.event(aboutSet(set.name), 'UpdateFailed', `revision ${set.current} failed on ${message}; ${then}`, 'error');
 }

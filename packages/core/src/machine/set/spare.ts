@@ -12,21 +12,24 @@ import type { ClusterState } from '../state/state.ts';
 import { effectivePhase } from '../vm/effective.ts';
 import { isAvailable } from './progress.ts';
 
-/** Why a set cannot spare members now. */
+/** Why a set cannot spare members now. To spare a member is to let it stop without exceeding `maxUnavailable`. */
 export interface SpareBlocker {
   readonly set: string;
-  /** One line that names the set, and the members that it lacks. */
+  /** One line that names the set and its unavailable members. */
   readonly message: string;
-  /** Whether a member that it lacks is on its way to being ready. */
+  /** Whether an unavailable member is expected to become ready by itself. */
   readonly improves: boolean;
-  /** Whether it could not spare them even if all those got ready. */
+  /** Whether the set could not spare the members even once all the expected ones are ready. */
   readonly isStuck: boolean;
 }
 
-/** Phases that end without anybody's help. */
+/** Phases from which a VM reaches or keeps its wanted state without anybody's help. */
 const PASSING: ReadonlySet<VmPhase> = new Set<VmPhase>(['building', 'starting', 'running', 'stopping']);
 
-/** Whether moves for this cause keep the limits of sets. A migration or an evacuation is a user's order to move now. */
+/**
+ * Whether moves for this cause respect the `maxUnavailable` of sets. A migration or an evacuation does not, because a
+ * user has ordered the move now.
+ */
 export function sparesSets(cause: MoveCause): boolean {
   return cause === 'drain' || cause === 'rebalance';
 }
@@ -36,6 +39,7 @@ export function isServing(state: ClusterState, vm: Vm): boolean {
   return isAvailable(state, vm) && !isRebooting(state, vm.assignment?.hostId);
 }
 
+/** Whether an unavailable member is expected to become ready without anybody's help. */
 function isOnItsWay(state: ClusterState, vm: Vm | undefined): boolean {
   if (vm === undefined || vm.power !== 'running' || vm.assignment === null) return false;
   const { hostId } = vm.assignment;
@@ -44,7 +48,7 @@ function isOnItsWay(state: ClusterState, vm: Vm | undefined): boolean {
   return PASSING.has(phase) && vm.revision?.state !== 'failed';
 }
 
-/** The set that counts on a VM. */
+/** Returns the set in which this VM is a wanted member, if any. */
 function setOf(state: ClusterState, vm: Vm): VmSet | undefined {
   const set = vm.memberOf === undefined ? undefined : state.table('vmset').get(vm.memberOf.set);
   return set !== undefined && !set.deleting && isMember(set, vm) && vm.memberOf.ordinal < set.replicas
@@ -52,32 +56,35 @@ function setOf(state: ClusterState, vm: Vm): VmSet | undefined {
     : undefined;
 }
 
-function blockerOf(state: ClusterState, set: VmSet, going: readonly string[], isDue: (vm: Vm) => boolean) {
+/** Why a set cannot spare the named members; undefined when it can. */
+function blockerOf(state: ClusterState, set: VmSet, stopping: readonly string[], isDue: (vm: Vm) => boolean) {
   const lacking: string[] = [];
   let coming = 0;
   for (let ordinal = 0; ordinal < set.replicas; ordinal++) {
     const name = memberName(set.name, ordinal);
     const found = state.vm(name);
     const vm = isMember(set, found) ? found : undefined;
-    if (going.includes(name) || (vm !== undefined && isServing(state, vm) && !isDue(vm))) continue;
+    if (stopping.includes(name) || (vm !== undefined && isServing(state, vm) && !isDue(vm))) continue;
     lacking.push(name);
     if (isOnItsWay(state, vm)) coming += 1;
   }
-  const beyond = going.length + lacking.length - set.maxUnavailable;
-  if (beyond <= 0) return undefined;
+  const overLimit = stopping.length + lacking.length - set.maxUnavailable;
+  if (overLimit <= 0) return undefined;
   const why =
-    going.length > set.maxUnavailable
-      ? `${firstFew(going, 3)} would stop together`
+    stopping.length > set.maxUnavailable
+      ? `${firstFew(stopping, 3)} would stop together`
       : `${firstFew(lacking, 3)} ${lacking.length === 1 ? 'is' : 'are'} moving or not ready`;
   const limit = `${set.maxUnavailable} ${set.maxUnavailable === 1 ? 'VM' : 'VMs'}`;
   const message = `set ${set.name} may have ${limit} unavailable, and ${why}`;
-  return { set: set.name, message, improves: coming > 0, isStuck: beyond > coming };
+  return { set: set.name, message, improves: coming > 0, isStuck: overLimit > coming };
 }
 
 /**
  * Why `vms` may not stop together; undefined when they may. A VM that is not ready anyway may always stop. `isDue`:
- * whether another member counts as unavailable although it is ready, by default because its move has begun.
- * `isUp`: whether one of `vms` is ready.
+ * whether another member counts as unavailable although it is ready, by default because its move has begun. `isUp`:
+ * whether one of `vms` is ready.
+ *
+ * Before command format 6, sets never block planned work.
  */
 export function spareBlocker(
   state: ClusterState,
@@ -86,13 +93,13 @@ export function spareBlocker(
   isUp = isServing,
 ): SpareBlocker | undefined {
   if (!inForce(state, 6)) return undefined;
-  const going = new Map<VmSet, string[]>();
+  const stopping = new Map<VmSet, string[]>();
   for (const vm of vms) {
     const set = setOf(state, vm);
-    if (set !== undefined && isUp(state, vm)) going.set(set, [...(going.get(set) ?? []), vm.name]);
+    if (set !== undefined && isUp(state, vm)) stopping.set(set, [...(stopping.get(set) ?? []), vm.name]);
   }
   // The text is stored, so it must not depend on the order of an index.
-  const sets = [...going].sort(([a], [b]) => (a.name < b.name ? -1 : 1));
+  const sets = [...stopping].sort(([a], [b]) => (a.name < b.name ? -1 : 1));
   const blockers = sets.flatMap(([set, names]) => blockerOf(state, set, names.sort(), isDue) ?? []);
   return blockers.find(({ isStuck }) => isStuck) ?? blockers[0];
 }

@@ -39,7 +39,7 @@ export function applyVmSetStep(tx: Transaction, command: VmSetCommand<'vmSetStep
   if (set === undefined || set.uid !== uid) return notFound('set', name, 'it was deleted while the step was planned');
   switch (step.type) {
     case 'create':
-      return create(tx, cluster, set, step.ordinal);
+      return createMember(tx, cluster, set, step.ordinal);
     case 'remove':
       return remove(tx, set, step.ordinal);
     case 'update':
@@ -53,7 +53,7 @@ export function applyVmSetStep(tx: Transaction, command: VmSetCommand<'vmSetStep
   }
 }
 
-function create(tx: Transaction, cluster: Cluster, set: VmSet, ordinal: number): Verdict {
+function createMember(tx: Transaction, cluster: Cluster, set: VmSet, ordinal: number): Verdict {
   if (set.deleting || ordinal >= set.replicas) return refused(set, `it has no place ${ordinal}`);
   const name = memberName(set.name, ordinal);
   const revision = revisionForNew(tx.state, set, name);
@@ -81,7 +81,10 @@ function remove(tx: Transaction, set: VmSet, ordinal: number): Verdict {
   return removeMember(tx, vm) ? done() : unchanged();
 }
 
-/** Whether a member was lost with its host, and no other host has its data. With such data, or with protection, it waits for a user. */
+/**
+ * Whether a member was lost with its host and no other host has its data, so that the set may replace it. A protected
+ * member, or one with data elsewhere, waits for a user.
+ */
 export function isBeyondRescue(state: ClusterState, vm: Vm): boolean {
   if (vm.assignment !== null || vm.status.phase !== 'lost' || vm.deleting) return false;
   return vm.protected !== true && hasNoOtherCopy(state, vm);
@@ -107,8 +110,9 @@ function updateMember(tx: Transaction, set: VmSet, ordinal: number, template: nu
   if (why !== undefined) return refused(set, why);
   const restores = buildOf(vm, revision);
   const spec = memberSpec(set.name, revision.template);
-  const more = (revision.rebuilds ?? 0) > (vm.revision?.rebuilds ?? 0) || hasOtherSources(tx.state, vm, revision);
-  const draft = draftUpdate(tx, vm, restores === undefined ? { spec, rebuild: more } : { spec, restores });
+  const needsRebuild =
+    (revision.rebuilds ?? 0) > (vm.revision?.rebuilds ?? 0) || hasOtherSources(tx.state, vm, revision);
+  const draft = draftUpdate(tx, vm, restores === undefined ? { spec, rebuild: needsRebuild } : { spec, restores });
   if ('refusal' in draft) {
     const { refusal } = draft;
     // Another member, or another VM, may have the address that the template requests.
@@ -148,6 +152,10 @@ function buildOf(vm: Vm, { number }: TemplateRevision): PastRevision | undefined
   return vm.revisions?.findLast((past) => past.template === number && past.outcome === 'ready');
 }
 
+/**
+ * Shrinks the set's `span` once the excess members are gone. Marks the current revision as good if all members are
+ * ready with it.
+ */
 function settle(tx: Transaction, set: VmSet): Verdict {
   const progress = setProgress(tx.state, set);
   if (set.deleting || progress.excess.length > 0) return refused(set, 'some members have yet to be deleted');
@@ -164,6 +172,7 @@ function settle(tx: Transaction, set: VmSet): Verdict {
   return done();
 }
 
+/** Deletes the record of a deleted set once its last member is gone. */
 function forget(tx: Transaction, set: VmSet): Verdict {
   const { excess } = setProgress(tx.state, set);
   if (!set.deleting || excess.length > 0) return refused(set, 'it is not gone yet');

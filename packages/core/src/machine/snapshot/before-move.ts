@@ -1,4 +1,7 @@
-/** A moving VM sends a snapshot while it still runs. After it has stopped, only the rest is copied. */
+/**
+ * Decides whether a moving VM first sends a snapshot while it still runs. After it has stopped, only the changes since
+ * that snapshot are copied.
+ */
 import { moveOf } from '../../model/move/move.ts';
 import { holds } from '../../model/snapshot/snapshot.ts';
 import type { Vm } from '../../model/vm/vm.ts';

@@ -1,4 +1,7 @@
-/** Commands about snapshots and replicas. */
+/**
+ * Commands about snapshots and replicas. A snapshot's "holders" are the hosts that have it, and its "targets" are the
+ * hosts that still have to fetch it.
+ */
 import { z } from 'zod';
 import { nameSchema } from '../../model/names.ts';
 import { since } from '../../model/since.ts';
@@ -9,16 +12,19 @@ import { snapshotIdSchema, volumeUidSchema } from '../../model/volume/volume.ts'
 import { hostId, uid } from '../command-fields.ts';
 
 const id = snapshotIdSchema;
-/** A VM that should run shuts down for the restore, and starts again. The result has `stops` then. */
+/**
+ * With this flag, a VM that should run shuts down for the restore and starts again. The command's result then includes
+ * `stops`.
+ */
 const restart = since(8, 'refuse', z.literal(true).optional());
-const asked = { as: nameSchema.optional(), quiesce: z.literal(true).optional() };
+const snapshotOptions = { as: nameSchema.optional(), quiesce: z.literal(true).optional() };
 
 /** Commands about snapshots and replicas. */
 export const SNAPSHOT_COMMANDS = [
   /** A user asks for a snapshot of one volume. `as` is its name. The result has its `id`. */
-  z.strictObject({ type: z.literal('volumeSnapshot'), uid: volumeUidSchema, ...asked }),
+  z.strictObject({ type: z.literal('volumeSnapshot'), uid: volumeUidSchema, ...snapshotOptions }),
   /** A user asks for a snapshot of all volumes of a VM. The result has its `id`. */
-  z.strictObject({ type: z.literal('vmSnapshot'), name: vmNameSchema, ...asked }),
+  z.strictObject({ type: z.literal('vmSnapshot'), name: vmNameSchema, ...snapshotOptions }),
   /** A user deletes a snapshot. */
   z.strictObject({ type: z.literal('snapshotDelete'), id }),
   /**
@@ -63,8 +69,8 @@ export const SNAPSHOT_COMMANDS = [
     problem: z.string().max(256).optional(),
   }),
   /**
-   * The leader asks for a replica or a snapshot for the move of this volume's VM, or for a scheduled snapshot of the
-   * volume. Void if one of that purpose was requested after the index `after`.
+   * The leader requests a snapshot: a replica of this volume's VM, one for that VM's move, or a scheduled one of the
+   * volume. Ignored if a snapshot with that purpose was requested after the index `after`.
    */
   z.strictObject({
     type: z.literal('snapshotDue'),
@@ -72,7 +78,7 @@ export const SNAPSHOT_COMMANDS = [
     uid: volumeUidSchema,
     after: z.int().min(0),
   }),
-  /** The leader deletes a snapshot that is no longer needed. Void if it still is. */
+  /** The leader deletes a snapshot that is no longer needed. Ignored if it is still needed. */
   z.strictObject({ type: z.literal('snapshotExpire'), id }),
   /** The leader updates the targets of a snapshot, and releases the holders that no longer need it. */
   z.strictObject({ type: z.literal('snapshotSpread'), id }),
@@ -82,7 +88,10 @@ export const SNAPSHOT_COMMANDS = [
     hostId,
     id,
     moment: momentSchema,
-    /** Set if it is only a view. */
+    /**
+     * Set if the host has only a view: a temporary point-in-time image that the running QEMU serves, and that is not a
+     * copy of the data.
+     */
     isView: since(8, 'refuse', z.literal(true).optional()),
     used: since(
       6,
@@ -95,19 +104,22 @@ export const SNAPSHOT_COMMANDS = [
   }),
   /** The host cannot take a snapshot. */
   z.strictObject({ type: z.literal('snapshotFailed'), hostId, id, failure: z.string().max(256) }),
-  /** A target has the whole snapshot, or says with `problem` why not. An empty text takes that back. */
+  /**
+   * A target has fetched the whole snapshot, or reports in `problem` why it has not. An empty `problem` clears the
+   * earlier one.
+   */
   z.strictObject({
     type: z.literal('snapshotFetched'),
     hostId,
     id,
     since: z.int().min(1),
     problem: z.string().max(256).optional(),
-    /** Set when the problem is a lack of room. */
+    /** Set when the problem is a lack of disk space. */
     isFull: since(6, 'omit', z.literal(true).optional()),
-    /** With `problem`: how far the copy is. Without it: how far the comparison of a replica is. */
+    /** The progress of the copy if `problem` is set, otherwise the progress of a replica's comparison. */
     percent: since(8, 'omit', percentSchema.optional()),
   }),
-  /** A holder has lost sight of a snapshot, or has found it again. */
+  /** A holder no longer finds a snapshot, or has found it again. */
   z.strictObject({ type: z.literal('snapshotSeen'), hostId, id, isThere: z.boolean() }),
 ] as const;
 

@@ -43,7 +43,7 @@ export function replicaHostProblem(state: ClusterState, vm: Vm, host: Host): str
     if (can === 'none') return `has no pool ${pool} that can hold snapshots`;
     if (poolEngine(host, pool) !== undefined && inForce(state, 7)) return `mirrors its pool ${pool}`;
   }
-  // A host that gets the replicas has reserved room already.
+  // A host that already gets the replicas has reserved the space.
   return vm.replication?.hostIds.includes(host.id) === true ? undefined : roomProblem(state, host, vmVolumes(vm));
 }
 
@@ -57,7 +57,7 @@ function targetProblem(state: ClusterState, vm: Vm, snapshot: Snapshot, host: Ho
 }
 
 /** Why the VM may still be writing to its volumes; undefined when it surely is not. */
-function mayRunProblem(state: ClusterState, vm: Vm): string | undefined {
+function mayStillRunProblem(state: ClusterState, vm: Vm): string | undefined {
   const { name, assignment } = vm;
   if (vm.deleting) return 'it is being deleted';
   // A VM loses its host only when the lease has ended, the host has confirmed it, or a user has removed the host.
@@ -81,12 +81,15 @@ function quotaProblem(state: ClusterState, { name, assignment }: Vm): string | u
   return overDiskQuotaText(state, projectOf(name));
 }
 
-/** A failover that `apply` would carry out, or its reason to refuse. */
+/** The failover that `apply` would carry out, or the reason why it would refuse. */
 export type FailoverChoice =
   | { readonly ok: true; readonly replica: Replica; readonly host: Host; readonly lossMs: number }
   | { readonly ok: false; readonly why: string };
 
-/** Decides about a failover at `wallMs`. The holders of the replica come first, because the others must fetch it. */
+/**
+ * Chooses the replica and the host for a failover at `wallMs`, or says why there can be none. Hosts that hold the
+ * replica are preferred, because the others must fetch it.
+ */
 export function chooseFailover(
   state: ClusterState,
   vm: Vm,
@@ -96,21 +99,21 @@ export function chooseFailover(
   const refuse = (why: string): FailoverChoice => ({ ok: false, why });
   const replica = newestReplica(state, vm);
   if (replica === undefined) return refuse('no other host has a replica of all its volumes');
-  const mayRun = mayRunProblem(state, vm);
+  const mayRun = mayStillRunProblem(state, vm);
   if (mayRun !== undefined) return refuse(mayRun);
   const differs = volumesDifferProblem(vm);
   if (differs !== undefined) return refuse(differs);
   const bound = vm.dataPlaces && vm.home && boundText(vm);
   if (bound !== undefined) return refuse(`it ${bound}`);
-  const crowded = quotaProblem(state, vm);
-  if (crowded !== undefined) return refuse(crowded);
+  const overQuota = quotaProblem(state, vm);
+  if (overQuota !== undefined) return refuse(overQuota);
   const holders = replica.hosts.map(({ name }) => name).join(', ');
   if (!replica.hosts.some(({ reachable }) => reachable)) {
     return refuse(`its newest replica is on ${holders}, which is unreachable too: bring one of these hosts back`);
   }
   const loss = lossMs(vm, replica.snapshot, wallMs);
   const from = state.host(dataHostId(vm));
-  // A host that was shut down in order has all the data, and nothing has failed.
+  // A host that was shut down cleanly has all the data, and nothing has failed.
   const isPlanned = from?.shutdownIndex !== undefined;
   const isThere = from?.reachable === true || isPlanned;
   if (!acceptLoss && loss > 0 && (isThere || loss > (vm.spec.maxLossSeconds ?? 0) * 1000)) {
@@ -120,7 +123,8 @@ export function chooseFailover(
   }
   const others = [...state.hosts()].filter((one) => !replica.hosts.includes(one) && one !== from);
   const problems: string[] = [];
-  // No host is ready before format 6, so earlier formats keep their order.
+  // Prefers standby hosts that already hold the VM's runner. There are none before format 6, so earlier formats keep
+  // their order.
   const readyFirst = (hosts: readonly Host[]): Host[] =>
     hosts.toSorted((a, b) => Number(isReadyOn(vm, b.id)) - Number(isReadyOn(vm, a.id)));
   for (const target of host === undefined ? [...readyFirst(replica.hosts), ...readyFirst(others)] : [host]) {
@@ -131,7 +135,10 @@ export function chooseFailover(
   return refuse(`it fits on no host: ${problems.slice(0, 4).join('; ')}`);
 }
 
-/** The failover that a VM without a host makes by itself, and what it waits for first. Undefined if it makes none. */
+/**
+ * Returns the replica from which a VM without a host fails over automatically, and how long it first waits for its lost
+ * host. Undefined if it does not fail over automatically.
+ */
 export function automaticFailover(
   state: ClusterState,
   vm: Vm,
@@ -147,8 +154,11 @@ export function automaticFailover(
   return { snapshot: choice.replica.snapshot.id, wait };
 }
 
-/** Rounds after the Raft index `since` have data that the VM now lacks. They go with the old volumes, and are no replicas of it. */
-export function leaveNewerRounds(tx: Transaction, since: number, replaced: readonly Replacement[]): void {
+/**
+ * Hands the replicas ("rounds") that are newer than the Raft index `since` to the replaced volumes, and deletes those
+ * that were never taken. They have data that the VM now lacks, so they are no longer its replicas.
+ */
+export function detachNewerRounds(tx: Transaction, since: number, replaced: readonly Replacement[]): void {
   for (const { next, oldLine } of replaced) {
     for (const round of snapshotsOf(tx.state, next, 'replica')) {
       if (snapshotIndex(round.id) <= since) continue;
@@ -178,7 +188,7 @@ export function applyVmUseReplica(tx: Transaction, command: SnapshotCommand<'vmU
   }
   const from = vmVolumes(vm)[0]?.place?.host;
   const replaced = replacements(tx.index, snapshot, vmVolumes(vm), host);
-  leaveNewerRounds(tx, snapshotIndex(snapshot.id), replaced);
+  detachNewerRounds(tx, snapshotIndex(snapshot.id), replaced);
   const status = withoutProcess(vm.status);
   const phase = vm.power === 'running' ? 'pending' : 'stopped';
   const free = tx.putVmStatus({ ...withReplaced(vm, replaced), assignment: null }, { ...status, phase });

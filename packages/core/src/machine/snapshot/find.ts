@@ -1,4 +1,9 @@
-/** Finds the snapshots of volumes, and the volumes of snapshots. */
+/**
+ * Finds the snapshots of volumes, and the volumes of snapshots.
+ *
+ * Snapshots belong to a "line": the history of a volume, which its replacement continues after a restore or a failover.
+ * A "view" is a temporary point-in-time image that a running QEMU serves, and is not a copy of the data.
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host/host.ts';
 import {
@@ -29,7 +34,7 @@ export function snapshotsOf(
   return purpose === undefined ? all : all.filter((snapshot) => snapshot.purpose === purpose);
 }
 
-/** The volumes that have this snapshot today. Deleted ones are left out. */
+/** Returns the volumes that this snapshot belongs to now. Deleted ones are left out. */
 export function volumesOf(state: ClusterState, { parts }: Snapshot): OwnedVolume[] {
   return parts.flatMap(({ line }) => volumeOf(state, state.indexes.snapshots.volumeOfLine(line)) ?? []);
 }
@@ -60,8 +65,9 @@ export function originProblem(
 }
 
 /**
- * A snapshot of the line that both hosts hold, so that they need to send only the difference. It is the nearest one to
- * the Raft index `near`. A view counts too. But the first host, which receives, would have to compare all of its volume.
+ * Finds a snapshot of the line that both hosts hold, so that only the difference needs sending. It picks the one
+ * nearest to the Raft index `near`. A view counts too, but comes last if it is on the first host, the receiver, which
+ * would then have to compare its whole volume.
  */
 export function commonBase(
   state: ClusterState,

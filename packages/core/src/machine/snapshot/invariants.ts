@@ -1,10 +1,13 @@
-/** Invariants of snapshots. They are written from the rules, independently of `apply`. */
+/**
+ * Invariants of snapshots. They are written from the rules, independently of `apply`. A "line" is the history of a
+ * volume, which its replacement continues after a restore or a failover.
+ */
 import { type Snapshot, snapshotIndex } from '../../model/snapshot/snapshot.ts';
 import { vmVolumes } from '../../model/vm/vm.ts';
 import { lineOf } from '../../model/volume/volume.ts';
 import type { ClusterState } from '../state/state.ts';
 
-function checkOne(state: ClusterState, snapshot: Snapshot, found: string[]): void {
+function checkSnapshot(state: ClusterState, snapshot: Snapshot, found: string[]): void {
   const { id, moment, failure, holders, targets, parts } = snapshot;
   const wrong = (what: string): void => void found.push(`snapshot ${id} ${what}`);
   if (snapshotIndex(id) > state.index) wrong('refers to a future index');
@@ -19,7 +22,7 @@ function checkOne(state: ClusterState, snapshot: Snapshot, found: string[]): voi
 
 /** Checks all snapshots, and the volumes that depend on them. */
 export function checkSnapshots(state: ClusterState, found: string[]): void {
-  for (const snapshot of state.table('snapshot').all()) checkOne(state, snapshot, found);
+  for (const snapshot of state.table('snapshot').all()) checkSnapshot(state, snapshot, found);
   const lines = new Map<string, string>();
   const stored = [...state.table('volume').all()].filter(({ deleting }) => deleting !== true);
   for (const volume of [...[...state.vms()].flatMap(vmVolumes), ...stored]) {

@@ -1,6 +1,9 @@
 /**
- * Which snapshots are still needed, and on which hosts. The leader asks this to propose, and `apply` asks again, so a
- * late decision never deletes the last replica.
+ * Decides which snapshots are still needed, and on which hosts. The leader uses these rules to propose, and `apply`
+ * checks them again, so a late decision never deletes the last replica.
+ *
+ * A "round" is one snapshot taken for replication. A snapshot's "holders" have it, and its "targets" still have to
+ * fetch it.
  */
 import { moveOf } from '../../model/move/move.ts';
 import { retained } from '../../model/snapshot/retention.ts';
@@ -13,6 +16,7 @@ import { volumeOf } from '../volume/volume-of.ts';
 import { holdersOf, type OwnedVolume, snapshotsOf, volumesOf } from './find.ts';
 import { newestReplica, replicaPlan } from './replicas.ts';
 
+/** Returns the replication rounds of a volume that must be kept. */
 function keptReplicas(state: ClusterState, { volume, vm }: OwnedVolume): (Snapshot | undefined)[] {
   if (vm !== undefined && vm.replication === undefined && replicaPlan(state, vm) === undefined) return [];
   const rounds = snapshotsOf(state, volume, 'replica');
@@ -25,12 +29,13 @@ function keptReplicas(state: ClusterState, { volume, vm }: OwnedVolume): (Snapsh
   const bases = (vm.replication?.hostIds ?? []).map(
     (hostId) => rounds.find((round) => holds(round, hostId)) ?? rounds.find((round) => hasViewed(round, hostId)),
   );
-  // The next round takes over from this one since when a host has been full.
+  // Keeps this round, because the next one inherits from it the time since which a target has been full.
   const taken = rounds.find(({ moment }) => moment !== undefined);
   if (taken?.targets.some(({ fullSinceMs }) => fullSinceMs !== undefined) === true) bases.push(taken);
   return [rounds[0], whole, hoped, newestReplica(state, vm)?.snapshot, ...bases];
 }
 
+/** Returns the scheduled snapshots of a volume that must be kept. */
 function keptScheduled(state: ClusterState, { volume }: OwnedVolume): (Snapshot | undefined)[] {
   const all = snapshotsOf(state, volume, 'schedule');
   const taken = all.filter(({ moment }) => moment !== undefined);
@@ -58,12 +63,14 @@ export function isNeeded(state: ClusterState, snapshot: Snapshot): boolean {
 export function canBeTaken(state: ClusterState, { id, parts, hostId }: Snapshot): boolean {
   return parts.every(({ uid, line }) => {
     const volume = volumeOf(state, uid)?.volume;
-    // A mirror comes back without a copy, and another host may have written to it while this one was reading.
+    // A mirrored volume can return to this host without a copy, and another host may have written to it while this host
+    // was reading.
     if (volume?.mirror !== undefined && (volume.place?.since ?? 0) > snapshotIndex(id)) return false;
     return volume?.place?.hostId === hostId && lineOf(volume) === line && state.host(hostId) !== undefined;
   });
 }
 
+/** Returns the hosts that should hold a snapshot of this volume, given the snapshot's purpose. */
 function hostsFor(state: ClusterState, snapshot: Snapshot, { volume, vm }: OwnedVolume): (number | undefined)[] {
   switch (snapshot.purpose) {
     case 'user':
@@ -75,7 +82,8 @@ function hostsFor(state: ClusterState, snapshot: Snapshot, { volume, vm }: Owned
     }
     case 'replica': {
       const newest = snapshotsOf(state, volume, 'replica').find(({ moment }) => moment !== undefined);
-      // The VM's former host gets the next round, for which this one is its base.
+      // Skips a host that took this round as a view. That is the VM's former host: it gets the next round, with this
+      // one as the base.
       const hostIds = (vm?.replication?.hostIds ?? []).filter((hostId) => !hasViewed(snapshot, hostId));
       return newest?.id === snapshot.id ? hostIds : [];
     }
@@ -98,8 +106,11 @@ function wantedHosts(state: ClusterState, snapshot: Snapshot): number[] {
   return [...new Set(all.filter((hostId) => hostId !== undefined))].sort((a, b) => a - b);
 }
 
-/** The snapshot with its targets and holders as they should be at `index`. The same object when nothing changes. */
-export function spread(state: ClusterState, snapshot: Snapshot, index: number): Snapshot {
+/**
+ * Returns the snapshot with its targets and holders as they should be at `index`; the same object when nothing changes.
+ * A pending snapshot that can no longer be taken is marked as failed.
+ */
+export function withWantedHosts(state: ClusterState, snapshot: Snapshot, index: number): Snapshot {
   if (isPending(snapshot)) {
     return canBeTaken(state, snapshot) ? snapshot : { ...snapshot, failure: 'a volume was moved, replaced or deleted' };
   }
@@ -107,7 +118,7 @@ export function spread(state: ClusterState, snapshot: Snapshot, index: number): 
   const wanted = wantedHosts(state, snapshot);
   const lacking = wanted.filter((hostId) => !holds(snapshot, hostId) && state.host(hostId) !== undefined).slice(0, 16);
   const targets = lacking.map((hostId) => snapshot.targets.find((one) => one.hostId === hostId));
-  // Like the old copy of a volume, its snapshots stay on the old host until the new one has proved itself.
+  // Like the old copy of a moved volume, its snapshots stay on the old host until the new copy is known to work.
   const mayRelease =
     (snapshot.purpose === 'user' || snapshot.purpose === 'schedule') &&
     wanted.length > 0 &&

@@ -1,4 +1,4 @@
-/** Snapshots and replicas. */
+/** Registers the commands, rules and invariants of snapshots and replicas. */
 import { kind } from '../kind.ts';
 import { SNAPSHOT_COMMANDS } from './commands.ts';
 import { applyVmReplicate, applyVmUseReplica } from './failover.ts';
@@ -15,7 +15,6 @@ import {
   applySnapshotTaken,
 } from './snapshot.ts';
 
-/** Snapshots and replicas. */
 export const SNAPSHOT = kind({
   commands: SNAPSHOT_COMMANDS,
   rules: {

@@ -1,7 +1,9 @@
 /**
- * How long a VM waits for its lost host before it continues from a replica by itself. A cable, a reboot or a slow disk must not
- * cost writes. The times are of the wall clock, so that every host can show them. The leader counts on from them
- * with its monotonic clock. Safety does not depend on them.
+ * Computes how long a VM waits for its lost host before it fails over to a replica automatically. A pulled cable, a
+ * reboot or a slow disk must not cost writes.
+ *
+ * The times are wall-clock times, so that every host can show them. The leader continues counting from them with its
+ * monotonic clock. Safety does not depend on them.
  */
 import type { Host } from '../../model/host/host.ts';
 import type { Vm } from '../../model/vm/vm.ts';
@@ -10,13 +12,16 @@ import { dataHostId } from './replicas.ts';
 
 /** A host gets this many times the usual wait if it is likely to come back. */
 export const LONG_WAIT_FACTOR = 5;
-/** Time in ms after an outage within which the cluster finds a host missing that has not come back with the others. */
+/**
+ * A host that is marked unreachable up to this many ms after an outage of the whole cluster counts as not having come
+ * back from it.
+ */
 const MISSING_MS = 30_000;
 
 /** Why a VM waits. `lost`: its host may come back. `heard`: its host is slow, but alive. `outage`: the whole cluster was down. */
 export type WaitCause = 'lost' | 'heard' | 'outage';
 
-/** The rest of a wait. */
+/** The remaining time of a wait, and its cause. */
 export interface Wait {
   readonly leftMs: number;
   readonly cause: WaitCause;
@@ -25,7 +30,10 @@ export interface Wait {
 /** Gives the time in ms since a reading of the wall clock. */
 export type AgeOf = (stampMs: number) => number;
 
-/** Ages by the wall clock alone. A clock that was set back must not make a VM wait for days. */
+/**
+ * Returns an {@link AgeOf} that uses only the wall clock. It takes the absolute difference, so that a clock that was
+ * set back cannot make a VM wait for days.
+ */
 export function wallAge(wallMs: number): AgeOf {
   return (stampMs) => Math.abs(wallMs - stampMs);
 }
@@ -35,7 +43,10 @@ function isGivenUp({ drain, membership }: Host): boolean {
   return drain?.mode === 'evacuate' || membership === 'leaving' || membership === 'lost';
 }
 
-/** The wait of a VM whose failover would lose writes. Undefined when it is over. */
+/**
+ * Returns how much longer a VM waits for its host before a failover that would lose writes. Undefined when the wait is
+ * over.
+ */
 export function waitForHost(state: ClusterState, vm: Vm, ageOf: AgeOf): Wait | undefined {
   const { settings, resumedAtMs } = state.cluster ?? {};
   const host = state.host(dataHostId(vm));
@@ -45,7 +56,8 @@ export function waitForHost(state: ClusterState, vm: Vm, ageOf: AgeOf): Wait | u
     leftMs: factor * usualMs - ageOf(atMs),
     cause,
   });
-  // A host may have been there without being able to run the VM. Its absence counts only from when it went.
+  // The host may have stayed reachable after the lease ended, without being able to run the VM. The wait starts at the
+  // later of the two events.
   const sinceMs = Math.max(vm.leaseEndedAtMs, host.reachableSinceMs);
   const own = host.trouble === undefined ? from(sinceMs, 1, 'lost') : from(sinceMs, LONG_WAIT_FACTOR, 'heard');
   const isLate = resumedAtMs !== undefined && host.reachableSinceMs <= resumedAtMs + MISSING_MS;

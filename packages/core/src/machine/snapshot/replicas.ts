@@ -1,4 +1,7 @@
-/** What the log knows about the replicas of a VM. All volumes of a VM are replicated together, at one moment. */
+/**
+ * Looks up what the log knows about the replicas of a VM. All volumes of a VM are replicated together, at one moment,
+ * in a snapshot called a "round".
+ */
 import type { Host } from '../../model/host/host.ts';
 import type { Snapshot } from '../../model/snapshot/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
@@ -53,7 +56,10 @@ export function replicaRounds(state: ClusterState, vm: Vm): Snapshot[] {
   return first === undefined ? [] : snapshotsOf(state, first, 'replica').filter((round) => covers(round, vm));
 }
 
-/** Wall clock since when a host has had no room for the replicas of a VM; undefined unless it says so now. */
+/**
+ * Returns the wall-clock time since which a host has had no space for the replicas of a VM; undefined unless it still
+ * reports that problem.
+ */
 export function fullSinceMs(state: ClusterState, vm: Vm, hostId: number): number | undefined {
   const round = replicaRounds(state, vm).find(({ moment }) => moment !== undefined);
   const target = round?.targets.find((one) => one.hostId === hostId);
@@ -82,7 +88,7 @@ export function isUnchangedSince(vm: Vm, { of }: Snapshot): boolean {
   return of?.stopped === true && of.uid === vm.uid && of.generation === vm.generation;
 }
 
-/** The longest time in ms of which a VM would lose the writes if it continued from the snapshot at `wallMs`. */
+/** Returns how many ms of writes a VM would lose at most if it continued from the snapshot at `wallMs`. */
 export function lossMs(vm: Vm, snapshot: Snapshot, wallMs: number): number {
   const writtenMs = Math.min(wallMs, vm.leaseEndedAtMs ?? wallMs);
   // If a clock was set back, the true age is unknown. It must not look like no loss at all.

@@ -1,4 +1,7 @@
-/** Requests for snapshots. The host with the data takes each one later, and reports it. */
+/**
+ * Checks requests for snapshots, and records them as pending. The host with the data takes each snapshot later, and
+ * reports it.
+ */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { copyMib } from '../../model/mirror/mirror.ts';
@@ -30,6 +33,7 @@ import type { SnapshotCommand } from './commands.ts';
 import { snapshotsOf } from './find.ts';
 
 const BETTER_POOL = 'a pool on XFS, btrfs, ZFS or LVM thin';
+/** The purposes for which a full copy is acceptable if the pool has no instant snapshots. */
 const WORTH_A_COPY: readonly (SnapshotPurpose | undefined)[] = ['user', 'backup', 'clone', 'image'];
 
 /** The volumes of a snapshot. They are on one host. */
@@ -57,8 +61,8 @@ function isStopped(state: ClusterState, vm: Vm): boolean {
 }
 
 /**
- * Why the pool of a volume cannot take replicas or scheduled snapshots of it; undefined when it can. `runs`: a guest may
- * be writing. Each would then be a full copy, so they need instant snapshots.
+ * Why the pool of a volume cannot take replicas or scheduled snapshots of it; undefined when it can. `runs` says that a
+ * guest may be writing. The pool then needs instant snapshots, because each snapshot would otherwise be a full copy.
  */
 export function poolProblem(state: ClusterState, volume: VmVolume, runs: boolean): string | undefined {
   if (volume.mirror === undefined || !inForce(state, 7)) return abilityProblem(state, volume, runs);
@@ -81,7 +85,10 @@ function abilityProblem(state: ClusterState, { place, pool }: VmVolume, runs: bo
   return `${where} is on ${can.backend}, which ${problem}, or use ${BETTER_POOL}`;
 }
 
-/** The same for a backup, a clone, an image or a user's snapshot of a VM that runs. These are worth a full copy, which only QEMU makes. */
+/**
+ * Why the volume of a running VM cannot get a snapshot for a backup, a clone, an image or a user; undefined when it
+ * can. For these purposes a full copy is acceptable, but only QEMU can make one while the guest runs.
+ */
 export function liveCopyProblem(state: ClusterState, vm: Vm, volume: VmVolume): string | undefined {
   const host = state.host(volume.place?.hostId);
   const can = host && poolAbilities(host, volume.pool);
@@ -122,7 +129,7 @@ export function snapshotProblem(state: ClusterState, subject: SnapshotSubject): 
   const moving = changingPool(state, vm ?? { volumes: [...volumes] });
   if (moving !== undefined) return `volume ${moving.name} moves to another pool: try again when that is done`;
   const runs = vm !== undefined && vm.assignment !== null && !isStopped(state, vm);
-  // Its host would look for the guest under the new name, and take the volumes for idle.
+  // The host would look for the guest under the new name, and wrongly treat the volumes as idle.
   if (runs && isRenaming(vm)) return 'the VM restarts under its new name: try again when it runs';
   const mayCopy = WORTH_A_COPY.includes(subject.purpose);
   for (const volume of volumes) {
@@ -138,8 +145,8 @@ export function snapshotProblem(state: ClusterState, subject: SnapshotSubject): 
   return undefined;
 }
 
-/** Why the volume cannot have one more snapshot with this name. */
-function crowdedProblem(state: ClusterState, volume: VmVolume, name: string): string | undefined {
+/** Why the volume cannot have one more snapshot with this name: the name is in use, or the limit is reached. */
+function nameOrLimitProblem(state: ClusterState, volume: VmVolume, name: string): string | undefined {
   const kept = snapshotsOf(state, volume).filter(({ purpose }) => purpose === 'user' || purpose === 'schedule');
   if (kept.some((one) => one.name === name && one.failure === undefined)) {
     return `volume ${volume.name} already has a snapshot ${name}: choose another name, or delete that one`;
@@ -160,13 +167,14 @@ export function requestSnapshot(tx: Transaction, request: SnapshotRequest): Verd
   const problem =
     snapshotProblem(state, request) ??
     (/^s\d+$/.test(request.name ?? '') ? `${name} looks like the id of a snapshot: choose another name` : undefined) ??
-    volumes.map((volume) => (isKept ? crowdedProblem(state, volume, name) : undefined)).find(Boolean);
+    volumes.map((volume) => (isKept ? nameOrLimitProblem(state, volume, name) : undefined)).find(Boolean);
   const what = request.volumes === undefined ? `VM ${vm?.name}` : `volume ${first?.name}`;
   if (problem !== undefined || first?.place === undefined) {
     return no(ERROR_CODES.refused, `no snapshot of ${what} can be taken: ${problem}`, { name: vm?.name ?? first?.uid });
   }
   const owner = vm?.name ?? ('formerVm' in first ? first.formerVm : first.name);
-  // A schedule has had its room since it was set, and n3x deletes the other kinds by itself.
+  // Only a user's snapshot is checked against the quota. A schedule has counted since it was set, and n3x deletes the
+  // other kinds by itself.
   const snapshotMib = purpose === 'user' ? volumes.reduce((sum, { sizeMib }) => sum + sizeMib, 0) : 0;
   const over = dataRefusal(state, owner, `no snapshot of ${what} can be taken`, { adds: { snapshotMib } });
   if (over !== undefined) return over;

@@ -21,8 +21,11 @@ function restore(tx: Transaction, { name }: Vm, { snapshot, volume, withBuild }:
     : restoreVolume(tx, { type: 'volumeRestore', uid: volume, snapshot }, isTrial);
 }
 
-/** Undefined if the VM needs no stop. No guest is stopped for a restore that would be refused. */
-function stopFor(tx: Transaction, vm: Vm | undefined, wanted: Restore): Verdict | undefined {
+/**
+ * Stops a running VM and records the restore to make afterwards. Returns undefined if the VM needs no stop. A dry run
+ * comes first, so that no guest is stopped for a restore that would be refused.
+ */
+function stopForRestore(tx: Transaction, vm: Vm | undefined, wanted: Restore): Verdict | undefined {
   if (vm?.power !== 'running' || vm.assignment === null) return undefined;
   const trial = restore(tx, vm, wanted, true);
   if (!trial.ok) return trial;
@@ -38,17 +41,17 @@ function stopFor(tx: Transaction, vm: Vm | undefined, wanted: Restore): Verdict 
 export function applyVmRestore(tx: Transaction, command: SnapshotCommand<'vmRestore'>): Verdict {
   const { name, snapshot, withBuild, restart } = command;
   const vm = restart === true ? tx.state.vm(name) : undefined;
-  return stopFor(tx, vm, { snapshot, ...(withBuild && { withBuild }) }) ?? restoreWhole(tx, command);
+  return stopForRestore(tx, vm, { snapshot, ...(withBuild && { withBuild }) }) ?? restoreWhole(tx, command);
 }
 
 /** `volumeRestore`. */
 export function applyVolumeRestore(tx: Transaction, command: SnapshotCommand<'volumeRestore'>): Verdict {
   const { uid, snapshot, as, restart } = command;
   const vm = restart === true && as === undefined ? volumeOf(tx.state, uid)?.vm : undefined;
-  return stopFor(tx, vm, { snapshot, volume: uid }) ?? restoreVolume(tx, command);
+  return stopForRestore(tx, vm, { snapshot, volume: uid }) ?? restoreVolume(tx, command);
 }
 
-/** Ends the stop. `failure`: why the VM has not got the volumes. */
+/** Clears `stoppedForRestore` and starts the VM again. `failure` says why its volumes were not restored. */
 function startAgain(tx: Transaction, name: string, failure: string | undefined): void {
   const found = tx.state.vm(name);
   if (found === undefined) return;
@@ -71,7 +74,7 @@ export function applyVmStoppedForRestore(tx: Transaction, command: SnapshotComma
   return done();
 }
 
-/** Gives the restore up when its VM was started, deleted or taken off its host. */
+/** Cancels a pending restore if its VM was started, deleted or taken off its host. */
 export function settleRestore(tx: Transaction, _before: Vm, vm: Vm): void {
   const { name, power, deleting, assignment, stoppedForRestore } = vm;
   if (stoppedForRestore === undefined) return;

@@ -1,6 +1,7 @@
 /**
- * Restores volumes from snapshots. Nothing is overwritten: a new volume takes the place of the old one and continues its
- * line, and the old one stays as a volume without a VM.
+ * Restores volumes from snapshots. Nothing is overwritten: a new volume takes the place of the old one, and the old one
+ * stays as a volume without a VM. The new volume continues the old one's "line", the identity under which a volume's
+ * snapshots are kept.
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
@@ -36,10 +37,13 @@ import type { SnapshotCommand } from './commands.ts';
 import { cloningRefusal, holdersOf, unknownSnapshot } from './find.ts';
 import { putSpread } from './snapshot.ts';
 
-/** Added to the number of a new volume for the new line of the volume that it replaces. */
+/**
+ * A replaced volume gets a new line. This offset keeps that line's id apart from the uids of the new volumes in the
+ * same entry.
+ */
 const LINE_OFFSET = 100;
 
-/** The line for the old volume at `position`, when the entry at `index` replaces it. */
+/** Returns the new line of the old volume at `position`, when the entry at `index` replaces it. */
 export function oldLineAt(index: number, position: number): string {
   return volumeUid(index, LINE_OFFSET + position);
 }
@@ -86,7 +90,10 @@ export function withReplaced(vm: Vm, replaced: readonly Replacement[]): Vm {
   return { ...vm, volumes, generation: vm.generation + 1 };
 }
 
-/** The same for a stopped VM. It is not asked to start or stop, so the host's last report about that stays valid. */
+/**
+ * Like {@link withReplaced}, for a stopped VM. It keeps `poweredGeneration`: the VM is not asked to start or stop, so
+ * the host's last report about that stays valid.
+ */
 export function withRestored(vm: Vm, replaced: readonly Replacement[], changed = vm): Vm {
   const { poweredGeneration: _, ...next } = withReplaced(changed, replaced);
   const { poweredGeneration } = vm;
@@ -115,7 +122,10 @@ export function storeReplaced(
   return kept;
 }
 
-/** {@link storeReplaced} for new volumes from a snapshot, which their host must then get. */
+/**
+ * Like {@link storeReplaced}, for a replacement from a snapshot. It also makes the host of the new volumes fetch that
+ * snapshot.
+ */
 export function keepReplaced(
   tx: Transaction,
   vm: string,
@@ -144,8 +154,16 @@ function refuse({ id, name }: Snapshot, why: string): Verdict {
   return no(ERROR_CODES.refused, `snapshot ${name} cannot be restored: ${why}`, { id });
 }
 
-/** The replacements on the host of the volumes, or why there can be none. */
-function inPlace(tx: Transaction, snapshot: Snapshot, volumes: readonly VmVolume[], vm?: Vm): Replacement[] | Verdict {
+/**
+ * Plans replacement volumes on the host of the old ones. Returns a refusal if that host is unreachable, or if quota,
+ * space or a mirror's peer is lacking.
+ */
+function planInPlace(
+  tx: Transaction,
+  snapshot: Snapshot,
+  volumes: readonly VmVolume[],
+  vm?: Vm,
+): Replacement[] | Verdict {
   const place = volumes[0]?.place;
   const host = tx.state.host(place?.hostId);
   if (host?.reachable !== true) {
@@ -159,13 +177,14 @@ function inPlace(tx: Transaction, snapshot: Snapshot, volumes: readonly VmVolume
   const over = dataRefusal(tx.state, snapshot.vm, failed, { adds: { diskMib } });
   if (over !== undefined) return over;
   const replaced = replacements(tx.index, snapshot, volumes, host);
-  // Each new volume takes over the room of the old one. No guest writes to a replaced volume, so only its data counts.
+  // Each new volume takes over the reserved space of the old one. No guest writes to a replaced volume, so only its
+  // data counts.
   const data = volumes.map((volume) => {
     const stored = tx.state.table('volume').get(volume.uid);
     const hasNoRoom = stored !== undefined && countsByData(tx.state, stored);
     return { pool: volume.pool, sizeMib: hasNoRoom ? volume.sizeMib : usedMib(volume) };
   });
-  // In a pool that a restore has overcommitted, nothing is unassigned.
+  // A pool that an earlier restore has overcommitted has no unreserved space, so there it is enough that the data fits.
   const thin = volumes
     .filter(({ pool }) => (freeMib(tx.state, host, pool) ?? 0) < 0)
     .map((volume) => ({ ...volume, dataMib: usedMib(volume) }));
@@ -176,8 +195,9 @@ function inPlace(tx: Transaction, snapshot: Snapshot, volumes: readonly VmVolume
 }
 
 /**
- * Why a host lacks the further room for a restore. The empty parts of replaced volumes count as free. A pool also has room
- * if the data of `thin` fits. `keepsData`: the host has current data that stays.
+ * Why a host lacks the additional disk space for a restore; undefined when it has enough. The empty parts of replaced
+ * volumes count as free. A pool also has enough if the data of the volumes in `thin` fits. `keepsData` says that the
+ * host keeps the current data too.
  */
 export function roomBesideProblem(
   state: ClusterState,
@@ -201,7 +221,12 @@ function roomAdvice(host: Host | undefined): string {
   return host === undefined ? 'Delete a volume there' : `To make room, ${moreRoomText(host)}`;
 }
 
-function tell(tx: Transaction, about: { kind: 'vm' | 'volume'; name: string }, snapshot: Snapshot, kept: string[]) {
+function addRestoredEvent(
+  tx: Transaction,
+  about: { kind: 'vm' | 'volume'; name: string },
+  snapshot: Snapshot,
+  kept: string[],
+) {
   const before = kept.length === 0 ? '' : `; the previous data is kept as ${kept.join(', ')}`;
   tx.event(about, 'Restored', `rolls back to snapshot ${snapshot.name}${before}`);
 }
@@ -210,7 +235,7 @@ function tell(tx: Transaction, about: { kind: 'vm' | 'volume'; name: string }, s
 interface Restore {
   readonly snapshot: Snapshot;
   readonly volumes: readonly VmVolume[];
-  /** Only check it, as if the VM had stopped. */
+  /** A dry run: only checks the restore, as if the VM had stopped. */
   readonly isTrial: boolean;
 }
 
@@ -219,12 +244,12 @@ function restoreVm(tx: Transaction, vm: Vm, { snapshot, volumes, isTrial }: Rest
   const replaced =
     notStoppedRefusal(tx.state, isTrial ? { ...vm, assignment: null } : vm, 'restored') ??
     cloningRefusal(tx.state, vm) ??
-    inPlace(tx, snapshot, volumes, vm);
+    planInPlace(tx, snapshot, volumes, vm);
   if (!Array.isArray(replaced)) return replaced;
   if (isTrial) return unchanged();
   tx.put(withRestored(vm, replaced, changed));
   const kept = keepReplaced(tx, vm.name, replaced, { by: 'restore', snapshot });
-  tell(tx, { kind: 'vm', name: vm.name }, snapshot, kept);
+  addRestoredEvent(tx, { kind: 'vm', name: vm.name }, snapshot, kept);
   return done({ uid: replaced[0]?.next.uid ?? '', kept: kept.join(',') });
 }
 
@@ -269,7 +294,7 @@ function restoreAs(tx: Transaction, snapshot: Snapshot, part: SnapshotPart, as: 
   return done({ uid, kept: '' });
 }
 
-/** `volumeRestore` without a stop. `isTrial`: only check the restore of a VM's volume. */
+/** Applies `volumeRestore` without stopping a VM. With `isTrial`, the restore of a VM's volume is only checked. */
 export function restoreVolume(tx: Transaction, command: SnapshotCommand<'volumeRestore'>, isTrial = false): Verdict {
   const found = volumeOf(tx.state, command.uid);
   if (found === undefined) return unknownVolume(command.uid);
@@ -285,7 +310,7 @@ export function restoreVolume(tx: Transaction, command: SnapshotCommand<'volumeR
   if (vm !== undefined) return restoreVm(tx, vm, { snapshot, volumes: [volume], isTrial });
   if (stored === undefined || stored.deleting === true) return refuse(snapshot, 'the volume is being deleted');
   if (stored.moving !== undefined) return refuse(snapshot, 'the volume is moving: try again when it has arrived');
-  const replaced = inPlace(tx, snapshot, [ownVolume(stored, { name: stored.name, keep: false })]);
+  const replaced = planInPlace(tx, snapshot, [ownVolume(stored, { name: stored.name, keep: false })]);
   if (!Array.isArray(replaced)) return replaced;
   const { formerVm, createdAtMs, standalone } = stored;
   const same = { kind: 'volume', formerVm, createdAtMs, ...(standalone && { standalone }) } as const;
@@ -293,11 +318,14 @@ export function restoreVolume(tx: Transaction, command: SnapshotCommand<'volumeR
   for (const { next } of replaced) tx.put({ ...next, ...same, modifiedIndex: tx.index });
   const kept = keepReplaced(tx, formerVm, replaced, { by: 'restore', snapshot });
   const uid = replaced[0]?.next.uid ?? '';
-  tell(tx, { kind: 'volume', name: uid }, snapshot, kept);
+  addRestoredEvent(tx, { kind: 'volume', name: uid }, snapshot, kept);
   return done({ uid, kept: kept.join(',') });
 }
 
-/** Whether the VM got a volume after a snapshot of it. A volume that has replaced one in the snapshot does not count. */
+/**
+ * Whether the VM got this volume after the snapshot was taken. The replacement of a volume in the snapshot does not
+ * count.
+ */
 function cameLater(volume: VmVolume, { id, parts }: Snapshot, past: PastRevision | undefined): boolean {
   if (parts.some(({ name }) => name === volume.name)) return false;
   const wasAttached = past !== undefined && !volumeSpecs(past.spec).some(({ name }) => name === volume.name);
@@ -325,7 +353,7 @@ export function restoresWhole(state: ClusterState, snapshot: Snapshot, vm: Vm): 
   return volumes.length > 0 && volumes.every((volume) => partOf(snapshot, volume) !== undefined);
 }
 
-/** `vmRestore` without a stop. `isTrial`: only check it. */
+/** Applies `vmRestore` without stopping the VM. With `isTrial`, the restore is only checked. */
 export function restoreWhole(tx: Transaction, command: SnapshotCommand<'vmRestore'>, isTrial = false): Verdict {
   const vm = tx.state.vm(command.name);
   if (vm === undefined) return unknownVm(command.name);

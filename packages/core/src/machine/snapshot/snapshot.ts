@@ -1,7 +1,10 @@
-/** The life of a snapshot: its host takes it, other hosts fetch it, and a user or the leader deletes it. */
+/**
+ * Applies the commands in a snapshot's life: its host takes it, other hosts fetch it, and a user or the leader deletes
+ * it. A snapshot's "holders" are the hosts that have it, and its "targets" are the hosts that still have to fetch it.
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type Holder, holds, isPending, type Snapshot, snapshotIndex } from '../../model/snapshot/snapshot.ts';
-import { snapshotsInWork } from '../backup/bases.ts';
+import { snapshotsInUse } from '../backup/bases.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -9,7 +12,7 @@ import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import { volumeOf } from '../volume/volume-of.ts';
 import type { SnapshotCommand } from './commands.ts';
 import { snapshotsOf, unknownSnapshot, volumesOf } from './find.ts';
-import { canBeTaken, isNeeded, spread } from './keeping.ts';
+import { canBeTaken, isNeeded, withWantedHosts } from './keeping.ts';
 
 const HOLDERS_MAX = 32;
 
@@ -22,17 +25,20 @@ function title({ purpose, name, vm, parts }: Snapshot): string {
   return purpose === 'replica' ? `the replica of ${vm}` : `snapshot ${name} of ${what}`;
 }
 
-/** The one before it with the same purpose. A schedule reports a lasting problem once, and not at every attempt. */
-function previous(state: ClusterState, { id, purpose, parts }: Snapshot): Snapshot | undefined {
+/**
+ * Returns the preceding replica or scheduled snapshot of the same volume. It is used to report a lasting problem once,
+ * and not at every attempt.
+ */
+function previousSnapshot(state: ClusterState, { id, purpose, parts }: Snapshot): Snapshot | undefined {
   if (purpose !== 'replica' && purpose !== 'schedule') return undefined;
   const all = snapshotsOf(state, { uid: parts[0]?.line ?? '' }, purpose);
   return all.find((one) => snapshotIndex(one.id) < snapshotIndex(id));
 }
 
-/** Stores a snapshot together with the targets that follow from it. */
+/** Stores a snapshot, and brings its targets and holders up to date. */
 export function putSpread(tx: Transaction, snapshot: Snapshot): void {
   const stored = tx.put(snapshot);
-  const next = spread(tx.state, stored, tx.index);
+  const next = withWantedHosts(tx.state, stored, tx.index);
   if (next !== stored) tx.put(next);
 }
 
@@ -49,7 +55,7 @@ export function applySnapshotTaken(tx: Transaction, command: SnapshotCommand<'sn
   if (snapshot === undefined || host === undefined || snapshot.hostId !== hostId) return unchanged();
   // After a move or a failover, what this host has is no longer the data of the volume.
   if (!isPending(snapshot) || !canBeTaken(tx.state, snapshot)) return unchanged();
-  const before = previous(tx.state, snapshot);
+  const before = previousSnapshot(tx.state, snapshot);
   const targets = (before?.targets ?? []).map(({ copiedPercent: _, ...target }) => ({ ...target, since: tx.index }));
   const parts = snapshot.parts.map((part) => {
     const mib = used?.find(({ uid }) => uid === part.uid)?.mib;
@@ -72,7 +78,7 @@ export function applySnapshotFailed(tx: Transaction, command: SnapshotCommand<'s
   const snapshot = tx.state.table('snapshot').get(id);
   if (snapshot?.hostId !== hostId || !isPending(snapshot)) return unchanged();
   tx.put({ ...snapshot, failure });
-  if (previous(tx.state, snapshot)?.failure === undefined) {
+  if (previousSnapshot(tx.state, snapshot)?.failure === undefined) {
     const message = `${tx.state.host(hostId)?.name} cannot take ${title(snapshot)}: ${failure}`;
     tx.event(about(snapshot), 'SnapshotFailed', message, 'warning');
   }
@@ -126,7 +132,7 @@ export function applySnapshotSeen(tx: Transaction, { hostId, id, isThere }: Snap
   const snapshot = tx.state.table('snapshot').get(id);
   const holder = snapshot && holderRecord(tx.state, snapshot, hostId);
   if (snapshot !== undefined && holder?.isView === true) {
-    // Every view ends, and none comes back.
+    // A view is a temporary image that QEMU serves. It always ends and never comes back, so its loss needs no warning.
     if (isThere || holder.missing === true) return unchanged();
     putSpread(tx, withHolder(snapshot, { ...holder, missing: true }));
     return done();
@@ -142,7 +148,7 @@ export function applySnapshotSeen(tx: Transaction, { hostId, id, isThere }: Snap
 /** `snapshotSpread`. */
 export function applySnapshotSpread(tx: Transaction, { id }: SnapshotCommand<'snapshotSpread'>): Verdict {
   const snapshot = tx.state.table('snapshot').get(id);
-  const next = snapshot && spread(tx.state, snapshot, tx.index);
+  const next = snapshot && withWantedHosts(tx.state, snapshot, tx.index);
   if (next === undefined || next === snapshot) return unchanged();
   tx.put(next);
   return done();
@@ -165,8 +171,8 @@ function deleteProblem(state: ClusterState, snapshot: Snapshot): string | undefi
   }
   const image = state.indexes.images.madeFrom(id);
   if (image !== undefined) return `image ${image} is being made from it`;
-  // Without its base, the next backup only reads more.
-  if (purpose === 'backup' && inForce(state, 6) && !snapshotsInWork(state).has(id)) return undefined;
+  // An idle backup snapshot may be deleted. It is only the base of the next backup, which then reads more.
+  if (purpose === 'backup' && inForce(state, 6) && !snapshotsInUse(state).has(id)) return undefined;
   if (purpose === 'move' || purpose === 'backup') return `it belongs to a ${purpose}, and is deleted when that ends`;
   const owner = volumesOf(state, snapshot).find(({ vm }) => vm?.replication !== undefined);
   if (purpose !== 'replica' || owner === undefined) return undefined;

@@ -1,4 +1,7 @@
-/** Why the replicas or the scheduled snapshots of a VM do not work. */
+/**
+ * Describes the state of a VM's replicas and scheduled snapshots, and why they fail. A "round" is one snapshot taken
+ * for replication.
+ */
 import { holds, isPending, SNAPSHOTS_MAX, type Snapshot } from '../../model/snapshot/snapshot.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -24,7 +27,10 @@ export function roundFailure(rounds: readonly Snapshot[]): string | undefined {
   return rounds.find((one) => !isPending(one))?.failure;
 }
 
-/** Each host that holds a replica of the VM or should hold one, with the time of its newest and why its copies fail. */
+/**
+ * Lists each host that holds a replica of the VM or should hold one, with the time of its newest replica, the progress
+ * of a copy, and any problem.
+ */
 export function replicaHosts(state: ClusterState, vm: Vm, rounds: readonly Snapshot[]) {
   const ids = new Set([
     ...(vm.replication?.hostIds ?? []),

@@ -17,9 +17,9 @@ export type StandbyReport = z.infer<typeof reportSchema>;
 
 /** Commands about the standby hosts of VMs. */
 export const STANDBY_COMMANDS = [
-  /** The leader names the standby hosts of VMs. Hosts that stay keep their reports. */
+  /** The leader names the standby hosts of VMs. Hosts that were standby hosts before keep their reports. */
   z.strictObject({ type: z.literal('standbyChoose'), choices: z.array(choiceSchema).min(1).max(STANDBY_BATCH) }),
-  /** A host says which runners it holds. Void for VMs that it is no standby host of. */
+  /** A host reports which runners it holds. Reports are ignored for VMs whose standby host it is not. */
   z.strictObject({
     type: z.literal('standbyReport'),
     hostId,

@@ -1,4 +1,4 @@
-/** Standby hosts: the leader's choices, and the reports of the chosen hosts. */
+/** Applies the leader's choices of standby hosts, and the reports of the chosen hosts. */
 import { problemWith, STANDBY_SINCE } from '../../model/standby/standby.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import { wantedBuild } from '../../model/vm/wanted-build.ts';
@@ -9,7 +9,7 @@ import { done, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { STANDBY_COMMANDS, type StandbyChoice, type StandbyCommand, type StandbyReport } from './commands.ts';
 import { needsStandby } from './readiness.ts';
 
-function warn(tx: Transaction, { name }: Vm, why: string): void {
+function warnNoStandby(tx: Transaction, { name }: Vm, why: string): void {
   tx.event(
     { kind: 'vm', name },
     'NoStandby',
@@ -18,7 +18,8 @@ function warn(tx: Transaction, { name }: Vm, why: string): void {
   );
 }
 
-function choose(tx: Transaction, { name, uid, hostIds }: StandbyChoice): boolean {
+/** Stores the standby hosts of one VM. Returns whether that changed anything. */
+function storeChoice(tx: Transaction, { name, uid, hostIds }: StandbyChoice): boolean {
   const vm = tx.state.vm(name);
   if (vm?.uid !== uid) return false;
   const { standbyHosts: before = [], ...rest } = vm;
@@ -28,7 +29,7 @@ function choose(tx: Transaction, { name, uid, hostIds }: StandbyChoice): boolean
     .map((hostId) => before.find((one) => one.hostId === hostId) ?? { hostId });
   if (same(standbyHosts, before)) return false;
   tx.put(standbyHosts.length === 0 ? rest : { ...rest, standbyHosts });
-  if (standbyHosts.length === 0 && needsStandby(vm)) warn(tx, vm, 'no other host could run it now');
+  if (standbyHosts.length === 0 && needsStandby(vm)) warnNoStandby(tx, vm, 'no other host could run it now');
   return true;
 }
 
@@ -38,27 +39,29 @@ function isRefusedByAll(vm: Vm): boolean {
   return vm.standbyHosts?.every((one) => problemWith(one, runner) !== undefined) === true;
 }
 
-function report(tx: Transaction, hostId: number, { name, uid, runner, problem }: StandbyReport): boolean {
+/** Stores a standby host's report about one VM. Returns whether that changed anything. */
+function storeReport(tx: Transaction, hostId: number, { name, uid, runner, problem }: StandbyReport): boolean {
   const vm = tx.state.vm(name);
   if (vm?.uid !== uid || vm.standbyHosts === undefined) return false;
   const entry = { hostId, ...(runner === undefined ? {} : { runner, ...(problem === undefined ? {} : { problem }) }) };
   const standbyHosts = vm.standbyHosts.map((one) => (one.hostId === hostId ? entry : one));
   if (same(standbyHosts, vm.standbyHosts)) return false;
   const next = tx.put({ ...vm, standbyHosts });
-  if (isRefusedByAll(next) && !isRefusedByAll(vm)) warn(tx, vm, `${tx.state.host(hostId)?.name} ${problem?.message}`);
+  if (isRefusedByAll(next) && !isRefusedByAll(vm))
+    warnNoStandby(tx, vm, `${tx.state.host(hostId)?.name} ${problem?.message}`);
   return true;
 }
 
 function applyStandbyChoose(tx: Transaction, { choices }: StandbyCommand<'standbyChoose'>): Verdict {
   let changed = false;
-  for (const choice of choices) changed = choose(tx, choice) || changed;
+  for (const choice of choices) changed = storeChoice(tx, choice) || changed;
   return changed ? done() : unchanged();
 }
 
 function applyStandbyReport(tx: Transaction, { hostId, reports }: StandbyCommand<'standbyReport'>): Verdict {
   if (tx.state.host(hostId) === undefined) return notFound('host', String(hostId), 'it is no member');
   let changed = false;
-  for (const one of reports) changed = report(tx, hostId, one) || changed;
+  for (const one of reports) changed = storeReport(tx, hostId, one) || changed;
   return changed ? done() : unchanged();
 }
 

@@ -22,7 +22,7 @@ export function isReadyOn(vm: Vm, hostId: number): boolean {
   return entry !== undefined && holdsRunner(entry, wantedBuild(vm)?.runner);
 }
 
-/** The reachable hosts, other than its own, that hold the runner of the VM. By rising id. */
+/** Returns the reachable standby hosts that hold the VM's runner, sorted by id. The VM's current host is left out. */
 export function readyHosts(state: ClusterState, vm: Vm): Host[] {
   const runner = wantedBuild(vm)?.runner;
   const ready: Host[] = [];

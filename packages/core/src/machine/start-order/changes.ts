@@ -48,7 +48,10 @@ export function setsAfter(state: ClusterState, name: string): string[] {
   return sets.filter((set) => predecessorsOf(state, set).includes(name)).sort();
 }
 
-/** The cycle that a rename would close, because a predecessor of the VM still names a former VM `to`. */
+/**
+ * Describes the cycle that renaming the VM to `to` would create, because one of its predecessors still starts after a
+ * former VM of that name.
+ */
 export function renameCycle(state: ClusterState, vm: Vm, to: string): string | undefined {
   const cycle = cycleOf(state, to, predecessorNames(vm.name, vm.spec));
   return cycle && cycleText(to, cycle);

@@ -1,11 +1,17 @@
-/** The predecessors and successors of VMs in the state. The name of a set stands for its VMs. */
+/**
+ * Walks the start order of VMs. A VM starts after its "predecessors", which its spec lists in `after`, and before its
+ * "successors". The name of a set stands for all its VMs.
+ */
 
 import { isMember, memberName, templateRevision, type VmSet } from '../../model/set/vm-set.ts';
 import { chainTo, predecessorNames } from '../../model/start-order/start-order.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import type { ClusterState } from '../state/state.ts';
 
-/** Time in seconds that a host which shuts down gives the hosts of its VMs' successors to announce their own shutdown. */
+/**
+ * Time in seconds that a host which shuts down waits for other hosts to announce their shutdown too, if they run
+ * successors of its VMs.
+ */
 export const ANNOUNCEMENT_SECONDS = 10;
 /** Longest time in seconds that a stop waits for successors. systemd forces a power-off after twice as long. */
 export const STOP_WAIT_MAX_SECONDS = 900;
@@ -31,7 +37,10 @@ export function predecessorsOf(state: ClusterState, name: string): string[] {
   return [...new Set(specs.flatMap((spec) => predecessorNames(name, spec)))];
 }
 
-/** The chain from one of `predecessors` back to the VM or set `name`, if it would have to wait for itself. */
+/**
+ * Returns the chain from one of `predecessors` back to the VM or set `name`, if these predecessors would make it wait
+ * for itself.
+ */
 export function cycleOf(state: ClusterState, name: string, predecessors: readonly string[]): string[] | undefined {
   const set = state.vm(name)?.memberOf?.set;
   const isOwn = (one: string) => one === name || one === set || state.vm(one)?.memberOf?.set === name;
@@ -60,7 +69,7 @@ export function stopWaitSeconds(state: ClusterState, vm: Vm): number {
       open.push([one, seconds]);
     }
   };
-  let most = 0;
+  let maxSeconds = 0;
   reach(vm, ANNOUNCEMENT_SECONDS);
   for (const [from, before] of open) {
     for (const name of successors.get(from) ?? []) {
@@ -68,9 +77,9 @@ export function stopWaitSeconds(state: ClusterState, vm: Vm): number {
       if (next === undefined) continue;
       const seconds = before + next.spec.stopTimeoutSeconds;
       if (seconds >= STOP_WAIT_MAX_SECONDS) return STOP_WAIT_MAX_SECONDS;
-      most = Math.max(most, seconds);
+      maxSeconds = Math.max(maxSeconds, seconds);
       reach(next, seconds);
     }
   }
-  return most;
+  return maxSeconds;
 }

@@ -28,7 +28,7 @@ export interface SubnetPlan {
 }
 
 /** Sorts the ranges and merges ranges that touch or overlap. */
-function merged(ranges: readonly AddressRange[]): AddressRange[] {
+function mergeRanges(ranges: readonly AddressRange[]): AddressRange[] {
   const result: AddressRange[] = [];
   const inOrder = [...ranges].sort((a, b) => (a.first < b.first ? -1 : a.first > b.first ? 1 : 0));
   for (const range of inOrder) {
@@ -49,16 +49,16 @@ export function subnetPlan(
   const subnet = asked === undefined ? undefined : parseSubnet(asked.subnet);
   if (asked === undefined || subnet === undefined) return undefined;
   const ends = [subnet.first, subnet.last].map((value) => only({ family, value }));
-  const alone = (texts: readonly string[]) =>
+  const singleRanges = (texts: readonly string[]) =>
     texts.flatMap((text) => {
       const address = parseAddress(text);
       return address?.family === family ? [only(address)] : [];
     });
   const excluded = (asked.exclude ?? []).flatMap((text) => parseRange(text) ?? []);
-  const servers = alone(spec.dns ?? []).filter((server) => contains(subnet, server));
+  const servers = singleRanges(spec.dns ?? []).filter((server) => contains(subnet, server));
   const others = [asked.gateway, ...hosts.map((host) => host[family])].flatMap((text) => text ?? []);
-  const barred = [...ends, ...excluded, ...alone(others)];
-  return { subnet, barred: merged(barred), skipped: merged([...barred, ...servers]) };
+  const barred = [...ends, ...excluded, ...singleRanges(others)];
+  return { subnet, barred: mergeRanges(barred), skipped: mergeRanges([...barred, ...servers]) };
 }
 
 /** Finds the range that contains `value` in a sorted list. */
@@ -78,7 +78,9 @@ export function rangeAt(ranges: readonly AddressRange[], value: bigint): Address
 /** The released addresses of one IP version of a network. */
 class ReleaseQueue {
   readonly #bySequence = new Map<number, ReleasedAddress>();
-  /** No released address has a lower number. Gaps are skipped only once, because this only moves forward. */
+  /**
+   * No released address has a lower sequence number. Iteration advances it past gaps, so each gap is skipped only once.
+   */
   #head = Number.POSITIVE_INFINITY;
   #tail = 0;
 

@@ -47,7 +47,7 @@ export function same(before: unknown, after: unknown): boolean {
   return keys.length === fields || keys.filter((key) => after[key] !== undefined).length === fields;
 }
 
-/** A value for a message: short and on one line. */
+/** Formats a value for a message, on one line of at most 48 characters. */
 export function shown(value: unknown): string {
   const text =
     value === null || value === undefined ? 'none' : typeof value === 'string' ? value : JSON.stringify(value);

@@ -6,10 +6,10 @@ import type { ClusterState } from './state.ts';
 /** Number of slices. */
 export const SLICES = 200;
 
-/** Objects never change, and most of them outlast many hashes. */
-const KNOWN = new WeakMap<RecordObject, number>();
+/** Caches the hash of each object. Objects never change, and most of them are part of many state hashes. */
+const OBJECT_HASHES = new WeakMap<RecordObject, number>();
 
-/** Gives what `state.hash()` would have given at its creation. */
+/** Computes, slice by slice, the hash that `state.hash()` would have returned when this object was created. */
 export class GradualHash {
   readonly #objects: readonly RecordObject[];
   readonly #sum = new HashSum();
@@ -19,22 +19,22 @@ export class GradualHash {
     this.#objects = [...state.objects()];
   }
 
-  /** Hashes so many more slices. Returns the hash once all are done. */
+  /** Hashes the given number of further slices. Returns the hash once all are done. */
   advance(slices: number): string | undefined {
     const objects = this.#objects;
     for (const end = Math.min(SLICES, this.#done + slices); this.#done < end; this.#done++) {
       // Each slice has its share of every kind, so all take about the same time.
       for (let at = this.#done; at < objects.length; at += SLICES) {
         const object = objects[at];
-        if (object !== undefined) this.#sum.add(KNOWN.get(object) ?? remember(object));
+        if (object !== undefined) this.#sum.add(OBJECT_HASHES.get(object) ?? hashAndCache(object));
       }
     }
     return this.#done < SLICES ? undefined : this.#sum.digest();
   }
 }
 
-function remember(object: RecordObject): number {
+function hashAndCache(object: RecordObject): number {
   const hash = hashWithoutWording(recordKey(object), object);
-  KNOWN.set(object, hash);
+  OBJECT_HASHES.set(object, hash);
   return hash;
 }

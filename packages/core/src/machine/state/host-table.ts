@@ -2,7 +2,7 @@
 import type { Host } from '../../model/host/host.ts';
 import { same } from './difference.ts';
 
-/** Whether the others talk to both in the same way. */
+/** Whether two records of a host agree in all fields that affect connections to it. */
 function isSameMember(a: Host, b: Host): boolean {
   if (a.peerId !== b.peerId || a.membership !== b.membership || a.removed !== b.removed) return false;
   return (
@@ -56,7 +56,7 @@ export class HostTable {
   /** Adds a host, or replaces the one with the same id. Returns the previous one. */
   put(host: Host): Host | undefined {
     const before = this.#byId.get(host.id);
-    if (before !== undefined) this.#unname(before);
+    if (before !== undefined) this.#unindex(before);
     this.#byId.set(host.id, host);
     this.#idByName.set(host.name, host.id);
     this.#idByPeer.set(host.peerId, host.id);
@@ -64,20 +64,21 @@ export class HostTable {
     if (host.removed !== undefined) this.#removed.add(host.id);
     if (!host.reachable) this.unreachable.add(host.id);
     if (host.restarting !== undefined) this.restarting.add(host.id);
-    // The reachability of the others decides when a removed voter can be cut off.
+    // While any host is being removed, every change counts: the reachability of the others decides when a removed voter
+    // can be cut off.
     if (before === undefined || this.#removed.size > 0 || !isSameMember(before, host)) this.membersVersion += 1;
     return before;
   }
 
   /** Removes a host. */
   delete(host: Host): void {
-    this.#unname(host);
+    this.#unindex(host);
     this.#byId.delete(host.id);
     this.membersVersion += 1;
     this.#version += 1;
   }
 
-  #unname(host: Host): void {
+  #unindex(host: Host): void {
     for (const ids of [this.#removed, this.unreachable, this.restarting]) ids.delete(host.id);
     this.#idByName.delete(host.name);
     this.#idByPeer.delete(host.peerId);

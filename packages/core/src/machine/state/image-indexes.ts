@@ -3,7 +3,8 @@ import { type Image, imageNameFor } from '../../model/image/image.ts';
 import { neededImages } from '../../model/image/image-uses.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 
-function count(index: Map<string, Set<string>>, key: string, name: string, by: 1 | -1): void {
+/** Adds `name` to the set under `key`, or removes it if `by` is -1. */
+function updateIndex(index: Map<string, Set<string>>, key: string, name: string, by: 1 | -1): void {
   const names = index.get(key) ?? new Set();
   if (by === 1) names.add(name);
   else names.delete(name);
@@ -13,7 +14,7 @@ function count(index: Map<string, Set<string>>, key: string, name: string, by: 1
 
 /** Indexes over images. */
 export class ImageIndexes {
-  /** By host and pool. */
+  /** MiB of images, by host and pool. */
   readonly #mib = new Map<string, number>();
   /** Names of VMs, by the name of an image. */
   readonly #users = new Map<string, Set<string>>();
@@ -38,7 +39,7 @@ export class ImageIndexes {
 
   /** Adds or removes an image. */
   countImage(image: Image | undefined, by: 1 | -1): void {
-    if (image?.origin !== undefined) count(this.#madeFrom, image.origin.snapshot, image.name, by);
+    if (image?.origin !== undefined) updateIndex(this.#madeFrom, image.origin.snapshot, image.name, by);
     for (const { hostId, pool } of image?.copies ?? []) {
       const mib = this.mib(hostId, pool) + by * (image?.content?.usedMib ?? 0);
       if (mib === 0) this.#mib.delete(`${hostId}/${pool}`);
@@ -48,6 +49,6 @@ export class ImageIndexes {
 
   /** Adds or removes a VM. */
   countVm(vm: Vm, by: 1 | -1): void {
-    for (const { ref } of neededImages(vm)) count(this.#users, imageNameFor(vm.name, ref), vm.name, by);
+    for (const { ref } of neededImages(vm)) updateIndex(this.#users, imageNameFor(vm.name, ref), vm.name, by);
   }
 }

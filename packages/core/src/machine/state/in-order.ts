@@ -9,7 +9,7 @@ export function hasParts(value: unknown): value is Readonly<Record<string, unkno
   return typeof value === 'object' && value !== null;
 }
 
-/** A shallow copy. Where objects of many shapes pass, a spread takes five times as long. */
+/** Returns a shallow copy. A spread takes five times as long in code that sees objects of many shapes. */
 export function copyOf<T extends object>(value: T): { -readonly [Key in keyof T]: T[Key] } {
   return Object.assign({}, value);
 }
@@ -36,6 +36,10 @@ function orderedList(list: readonly unknown[], before: unknown): readonly unknow
   return copy ?? list;
 }
 
+/**
+ * Returns the canonical form of a value, and copies only the parts that need reordering. Parts that it shares with
+ * `before` are canonical already.
+ */
 function canonical(value: Readonly<Record<string, unknown>>, before: unknown): object {
   if (value === before) return value;
   if (Array.isArray(value)) return orderedList(value, before);

@@ -46,6 +46,7 @@ export function waitsForHost(vm: Vm): boolean {
   return vm.assignment === null && vm.power === 'running' && !vm.deleting;
 }
 
+/** Whether the VM needs its host's lease: it is fenced or its fencing is changing, and it runs or should run. */
 function isLeased({ spec, power, status, fenceChange }: Vm): boolean {
   return (isFenced(spec) || fenceChange !== undefined) && (power === 'running' || status.pid !== undefined);
 }
@@ -117,12 +118,18 @@ export class VmIndexes implements Loads {
     return this.#waiting;
   }
 
-  /** Names of the assigned VMs that have released their room, and should run or reserve it. In no particular order. */
+  /**
+   * Names of the assigned VMs that have released their vCPUs and memory and need them back, because they should run or
+   * their spec sets `reserve`. In no particular order.
+   */
   get awaitingRoom(): ReadonlySet<string> {
     return this.#awaitingRoom;
   }
 
-  /** Names of the other assigned VMs that have released their room, in no particular order. */
+  /**
+   * Names of the assigned VMs that have released their vCPUs and memory and are not in {@link awaitingRoom}, in no
+   * particular order.
+   */
   get idle(): ReadonlySet<string> {
     return this.#idle;
   }
@@ -162,7 +169,7 @@ export class VmIndexes implements Loads {
     return this.#unstarted;
   }
 
-  /** Names of VMs on other hosts that this host reserves room for, in no particular order. */
+  /** Names of the VMs that are moving to this host, for which it reserves capacity. In no particular order. */
   incoming(hostId: number): ReadonlySet<string> {
     return this.#byHost.get(hostId)?.incoming ?? EMPTY_SET;
   }
@@ -184,12 +191,15 @@ export class VmIndexes implements Loads {
     }
   }
 
-  /** Resource usage of a host, including room reserved for VMs that are moving there. The object is live. */
+  /**
+   * Resource usage of a host, including the capacity reserved for VMs that are moving there. The object reflects later
+   * changes.
+   */
   of(hostId: number): Occupancy {
     return this.#byHost.get(hostId)?.load ?? EMPTY_HOST;
   }
 
-  /** Resource usage of a zone. The object is live. */
+  /** Resource usage of a zone. The object reflects later changes. */
   zone(name: string): Occupancy {
     return this.#zones.get(name) ?? EMPTY_ZONE;
   }
@@ -241,21 +251,21 @@ export class VmIndexes implements Loads {
 
   #countStored(volume: StoredVolume, by: 1 | -1): void {
     this.#projects.countStored(volume, by);
-    this.#count(volume, by);
+    this.#countVolume(volume, by);
     const { moving, pool, sizeMib } = volume;
-    if (moving !== undefined) this.#store(moving.targetId, pool, by * sizeMib);
+    if (moving !== undefined) this.#addStoredMib(moving.targetId, pool, by * sizeMib);
   }
 
-  #count(volume: VmVolume | StoredVolume, by: 1 | -1): void {
+  #countVolume(volume: VmVolume | StoredVolume, by: 1 | -1): void {
     const { uid, created, place, former, pool, sizeMib } = volume;
     if (!created || place === undefined) return;
     this.snapshots.countVolume(volume, by);
     this.unused.count(volume, by);
-    this.#store(place.hostId, pool, by * sizeMib);
-    if (volume.poolMove !== undefined) this.#store(place.hostId, volume.poolMove.pool, by * sizeMib);
-    if (volume.mirror?.peer !== undefined) this.#store(volume.mirror.peer.hostId, pool, by * sizeMib);
+    this.#addStoredMib(place.hostId, pool, by * sizeMib);
+    if (volume.poolMove !== undefined) this.#addStoredMib(place.hostId, volume.poolMove.pool, by * sizeMib);
+    if (volume.mirror?.peer !== undefined) this.#addStoredMib(volume.mirror.peer.hostId, pool, by * sizeMib);
     if (former === undefined) return;
-    this.#store(former.hostId, pool, by * sizeMib);
+    this.#addStoredMib(former.hostId, pool, by * sizeMib);
     const uids = this.#formers.get(former.hostId) ?? new Set<string>();
     if (by === 1) uids.add(uid);
     else uids.delete(uid);
@@ -263,7 +273,7 @@ export class VmIndexes implements Loads {
     else this.#formers.set(former.hostId, uids);
   }
 
-  #store(hostId: number, pool: string, mib: number): void {
+  #addStoredMib(hostId: number, pool: string, mib: number): void {
     const pools = this.#stored.get(hostId) ?? new Map<string, number>();
     const next = (pools.get(pool) ?? 0) + mib;
     if (next === 0) pools.delete(pool);
@@ -272,10 +282,13 @@ export class VmIndexes implements Loads {
     else this.#stored.set(hostId, pools);
   }
 
-  /** Reserves room for the volumes that the target of a move copies, or that a host gets replicas of. */
-  #hold(vm: Vm, targetId: number, by: 1 | -1): void {
+  /**
+   * Reserves or frees disk space on a host that gets the VM's volumes, as the target of a move or as a holder of
+   * replicas.
+   */
+  #reserveDisk(vm: Vm, targetId: number, by: 1 | -1): void {
     for (const volume of vmVolumes(vm)) {
-      if (isElsewhere(volume, targetId)) this.#store(targetId, volume.pool, by * volume.sizeMib);
+      if (isElsewhere(volume, targetId)) this.#addStoredMib(targetId, volume.pool, by * volume.sizeMib);
     }
   }
 
@@ -289,7 +302,10 @@ export class VmIndexes implements Loads {
     return this.#projects.of(project);
   }
 
-  /** MiB of the scheduled snapshots that a line of volumes has in a project. */
+  /**
+   * MiB of the scheduled snapshots of a volume in a project. `line` identifies the volume across restores and
+   * failovers.
+   */
   scheduledMib(project: string, line: string): number {
     return this.#projects.scheduled(project, line);
   }
@@ -299,7 +315,7 @@ export class VmIndexes implements Loads {
     return Math.min(...this.#priorities.keys());
   }
 
-  /** Call this when a host's zone has changed. `vms` are the VMs on it, and the VMs that it reserves room for. */
+  /** Call this when a host's zone has changed. `vms` are the VMs on it, and those that are moving to it. */
   moveHost(hostId: number, zone: string, vms: Iterable<Vm>): void {
     const before = this.#zoneOfHost.get(hostId) ?? '';
     if (zone === '') this.#zoneOfHost.delete(hostId);
@@ -324,7 +340,7 @@ export class VmIndexes implements Loads {
     this.#zones.get(name)?.remove(vm);
   }
 
-  /** Whether an existing VM uses this slot. */
+  /** Whether an existing VM uses this slot, the number from {@link vmSlot}. */
   slotTaken(slot: number): boolean {
     return this.#slots.has(slot);
   }
@@ -376,22 +392,22 @@ export class VmIndexes implements Loads {
     if (before?.spec.after !== undefined) this.#countSuccessor(before, -1);
     if (after?.spec.after !== undefined) this.#countSuccessor(after, 1);
     // Most changes leave the allocations of a VM as they are.
-    const keeps =
+    const sameAllocations =
       before?.allocation === after?.allocation &&
       before?.volumes === after?.volumes &&
       before?.formerAddresses === after?.formerAddresses;
     if (before !== undefined) {
       this.#remove(before);
-      if (!keeps) this.#disown(before);
+      if (!sameAllocations) this.#removeAllocations(before);
     }
     if (after !== undefined) {
-      if (!keeps) this.#own(after);
+      if (!sameAllocations) this.#addAllocations(after);
       this.#add(after);
     }
   }
 
   /** Adds the allocations of a VM, which do not depend on its host. */
-  #own(vm: Vm): void {
+  #addAllocations(vm: Vm): void {
     this.#slots.set(vmSlot(vm), vm.name);
     for (const port of vm.allocation.hostPorts) this.#portUsers.set(port, (this.#portUsers.get(port) ?? 0) + 1);
     for (const { address } of ownedAddresses(vm)) this.#addressUsers.set(address, vm.name);
@@ -399,11 +415,11 @@ export class VmIndexes implements Loads {
     if (vm.volumes !== undefined) this.#withVolumes.add(vm.name);
     for (const volume of vmVolumes(vm)) {
       this.#volumeOwners.set(volume.uid, vm.name);
-      this.#count(volume, 1);
+      this.#countVolume(volume, 1);
     }
   }
 
-  #disown(vm: Vm): void {
+  #removeAllocations(vm: Vm): void {
     this.#slots.delete(vmSlot(vm));
     for (const port of vm.allocation.hostPorts) {
       const users = (this.#portUsers.get(port) ?? 0) - 1;
@@ -415,7 +431,7 @@ export class VmIndexes implements Loads {
     this.#withVolumes.delete(vm.name);
     for (const volume of vmVolumes(vm)) {
       this.#volumeOwners.delete(volume.uid);
-      this.#count(volume, -1);
+      this.#countVolume(volume, -1);
     }
   }
 
@@ -426,7 +442,7 @@ export class VmIndexes implements Loads {
     if (vm.assignment === null && (vm.volumes ?? vm.home) !== undefined) this.#unassignedWithData.add(vm.name);
     if (vm.stoppedOn !== undefined) this.#unstarted.add(vm.name);
     if (vm.protected === true) this.#protected.add(vm.name);
-    if (vm.replication !== undefined) for (const id of vm.replication.hostIds) this.#hold(vm, id, 1);
+    if (vm.replication !== undefined) for (const id of vm.replication.hostIds) this.#reserveDisk(vm, id, 1);
     if (vm.assignment === null) return;
     const { hostId } = vm.assignment;
     this.#host(hostId).vms.add(vm.name);
@@ -441,10 +457,10 @@ export class VmIndexes implements Loads {
     if (targetId !== undefined) {
       this.#host(targetId).incoming.add(vm.name);
       this.#take(targetId, vm);
-      this.#hold(vm, targetId, 1);
+      this.#reserveDisk(vm, targetId, 1);
     }
     const madeFor = displacedBy(vm);
-    if (madeFor !== undefined) this.#countRoom(madeFor, hostId, 1);
+    if (madeFor !== undefined) this.#countPreempted(madeFor, hostId, 1);
   }
 
   #host(hostId: number): HostIndex {
@@ -476,7 +492,7 @@ export class VmIndexes implements Loads {
     else this.#priorities.set(priority, count);
   }
 
-  #countRoom(name: string, hostId: number, by: 1 | -1): void {
+  #countPreempted(name: string, hostId: number, by: 1 | -1): void {
     const hosts = this.#makingRoom.get(name) ?? new Map<number, number>();
     const count = (hosts.get(hostId) ?? 0) + by;
     if (count === 0) hosts.delete(hostId);
@@ -491,7 +507,7 @@ export class VmIndexes implements Loads {
     if (vm.assignment === null) this.#unassignedWithData.delete(vm.name);
     this.#unstarted.delete(vm.name);
     if (vm.protected === true) this.#protected.delete(vm.name);
-    if (vm.replication !== undefined) for (const id of vm.replication.hostIds) this.#hold(vm, id, -1);
+    if (vm.replication !== undefined) for (const id of vm.replication.hostIds) this.#reserveDisk(vm, id, -1);
     if (vm.assignment === null) return;
     const { hostId } = vm.assignment;
     this.#host(hostId).vms.delete(vm.name);
@@ -506,9 +522,9 @@ export class VmIndexes implements Loads {
     if (targetId !== undefined) {
       this.#host(targetId).incoming.delete(vm.name);
       this.#give(targetId, vm);
-      this.#hold(vm, targetId, -1);
+      this.#reserveDisk(vm, targetId, -1);
     }
     const madeFor = displacedBy(vm);
-    if (madeFor !== undefined) this.#countRoom(madeFor, hostId, -1);
+    if (madeFor !== undefined) this.#countPreempted(madeFor, hostId, -1);
   }
 }

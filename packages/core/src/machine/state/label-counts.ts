@@ -1,4 +1,4 @@
-/** Counts the VMs with each label, by place. */
+/** Counts the VMs with each label, by host or zone. */
 import type { LabelPair } from '../../model/placement/placement.ts';
 
 /** Identifies a place: the id of a host or the name of a zone. */

@@ -1,7 +1,7 @@
-/** Answers that many callers need from the same state. */
+/** Caches values that are computed from the state, until the state changes. */
 import type { ClusterState } from './state.ts';
 
-/** Like the pure function `compute`, but it runs only once for each key until an object of the state changes. */
+/** Wraps the pure function `compute` so that it runs only once for each key, until an object of the state changes. */
 export function memo<Value, Key = void>(
   compute: (state: ClusterState, key: Key) => Value,
 ): (state: ClusterState, key: Key) => Value {

@@ -27,8 +27,8 @@ export function vmPorts(vm: Vm): readonly PortKey[] {
   return vm.allocation.hostPorts.map((port, i) => `${source.forwards[i]?.protocol ?? 'tcp'}/${port}`);
 }
 
-/** What only one VM of a host can have: ports and devices. */
-export function exclusives(vm: Vm): readonly PortKey[] {
+/** Returns the keys of the resources that only one VM on a host can have: the VM's host ports and devices. */
+export function exclusiveKeys(vm: Vm): readonly PortKey[] {
   const devices = claimedDevices(vm.spec);
   return devices.length === 0 ? vmPorts(vm) : [...vmPorts(vm), ...devices.map((name) => `device/${name}`)];
 }
@@ -36,7 +36,7 @@ export function exclusives(vm: Vm): readonly PortKey[] {
 type Counts = Map<string, number>;
 
 /** Adds `by` to a count. Tables are created on first use, because most places need few of them. */
-function counted(counts: Counts | undefined, key: string, by: number): Counts {
+function addCount(counts: Counts | undefined, key: string, by: number): Counts {
   const all = counts ?? new Map<string, number>();
   const next = (all.get(key) ?? 0) + by;
   if (next === 0) all.delete(key);
@@ -62,8 +62,8 @@ export class Occupancy implements Resources {
   #stoppedVcpu = 0;
   #stoppedMib = 0;
   /**
-   * Number of VMs here that have an anti-affinity, or limits, including those in the base. Most callers need only
-   * these.
+   * Number of VMs here that have an anti-affinity, and number that have limits, both including the base. Most callers
+   * need only these counts.
    */
   #keepingApart = 0;
   #limiting = 0;
@@ -152,19 +152,20 @@ export class Occupancy implements Resources {
   limit(pair: LabelPair): number {
     let least = Number.POSITIVE_INFINITY;
     for (const max of this.#limits?.get(pair)?.keys() ?? []) {
-      if (max < least && this.#asking(pair, max) > 0) least = max;
+      if (max < least && this.#limitCount(pair, max) > 0) least = max;
     }
     for (let below = this.#base; below !== undefined; below = below.#base) {
       for (const max of below.#limits?.get(pair)?.keys() ?? []) {
-        if (max < least && this.#asking(pair, max) > 0) least = max;
+        if (max < least && this.#limitCount(pair, max) > 0) least = max;
       }
     }
     return least;
   }
 
-  #asking(pair: LabelPair, max: number): number {
+  /** Number of VMs here, including the base, that set the limit `max` for a label. */
+  #limitCount(pair: LabelPair, max: number): number {
     const here = this.#limits?.get(pair)?.get(max) ?? 0;
-    return this.#base === undefined ? here : here + this.#base.#asking(pair, max);
+    return this.#base === undefined ? here : here + this.#base.#limitCount(pair, max);
   }
 
   /** Adds a VM. */
@@ -172,20 +173,20 @@ export class Occupancy implements Resources {
     this.#change(vm, 1);
     // Host ports matter per host only. In a zone many VMs share the same one.
     if (this.#per !== 'host') return;
-    for (const port of exclusives(vm)) this.#keepPort(port, vm.name);
+    for (const port of exclusiveKeys(vm)) this.#setPortUser(port, vm.name);
   }
 
   /** Removes a VM. */
   remove(vm: Vm): void {
     this.#change(vm, -1);
     if (this.#per !== 'host') return;
-    for (const port of exclusives(vm)) {
+    for (const port of exclusiveKeys(vm)) {
       if (this.#base === undefined) this.#ports?.delete(port);
-      else this.#keepPort(port, null);
+      else this.#setPortUser(port, null);
     }
   }
 
-  #keepPort(port: PortKey, user: string | null): void {
+  #setPortUser(port: PortKey, user: string | null): void {
     this.#ports ??= new Map();
     this.#ports.set(port, user);
   }
@@ -202,13 +203,13 @@ export class Occupancy implements Resources {
     // An existing volume uses space with or without its VM, so it is counted by place instead.
     if (this.#per === 'host') {
       for (const { created, pool, sizeMib } of vmVolumes(vm)) {
-        if (!created) this.#disk = counted(this.#disk, pool, by * sizeMib);
+        if (!created) this.#disk = addCount(this.#disk, pool, by * sizeMib);
       }
     }
     for (const pair of pairsInProject(vm)) this.#labels.add(pair, this.#place, by);
     if (this.#per === 'host' && spec.placement.apart !== undefined) {
       this.#keepingApart += by;
-      for (const pair of spec.placement.apart) this.#apart = counted(this.#apart, inProject(vm, pair), by);
+      for (const pair of spec.placement.apart) this.#apart = addCount(this.#apart, inProject(vm, pair), by);
     }
     if (spec.placement.limits === undefined) return;
     this.#limiting += by;
@@ -261,7 +262,7 @@ export interface Loads {
   readonly devices: ReadonlyMap<string, Device>;
 }
 
-/** Resource usage without this VM, on both its current host and its move target. */
+/** Resource usage without this VM, on both its current host (`at`) and the target of its move (`held`). */
 export function withoutVm(
   loads: Loads,
   vm: Vm,

@@ -31,11 +31,11 @@ export interface ProjectUse {
 export const NO_USE: ProjectUse = { used: NO_AMOUNTS, standing: NO_AMOUNTS, detachedMib: 0 };
 
 /** Whether a VM has a host and is not about to lose it. */
-export function stands(vm: Vm): boolean {
+export function keepsHost(vm: Vm): boolean {
   return vm.assignment !== null && !vm.deleting && displacedBy(vm) === undefined;
 }
 
-/** `amounts` plus or minus the usage of a VM. */
+/** Returns `amounts` plus `use`, or minus it if `by` is -1. */
 export function plus(amounts: Amounts, use: Amounts, by: 1 | -1): Amounts {
   return {
     vcpu: amounts.vcpu + by * use.vcpu,
@@ -54,15 +54,15 @@ function countsAlike(a: Vm, b: Vm): boolean {
     a.status.evaluated === b.status.evaluated &&
     a.overQuota === b.overQuota &&
     a.revision === b.revision &&
-    stands(a) === stands(b)
+    keepsHost(a) === keepsHost(b)
   );
 }
 
-/** The scheduled snapshots of one volume, in MiB. The larger figure counts. */
+/** The scheduled snapshots of one volume, in MiB. The larger of the two amounts counts against the quota. */
 interface Schedule {
-  /** The most that its settings allow. */
+  /** The maximum that the schedule's settings allow. */
   readonly planned: number;
-  /** The existing snapshots. They outlast the settings. */
+  /** The existing snapshots. They remain after the schedule has changed or ended. */
   readonly taken: number;
 }
 
@@ -71,7 +71,7 @@ const NO_SCHEDULE: Schedule = { planned: 0, taken: 0 };
 /** Usage of all projects. */
 export class ProjectUses {
   readonly #uses = new Map<string, ProjectUse>();
-  /** By project and line of the volume. */
+  /** By project and line. A line identifies a volume across restores and failovers. */
   readonly #schedules = new Map<string, Schedule>();
 
   /** Resource usage of a project. The result is a snapshot, not live. */
@@ -95,9 +95,9 @@ export class ProjectUses {
     const project = projectOf(vm.name);
     const use = quotaUse(vm);
     const { used, standing, detachedMib } = this.of(project);
-    const next = stands(vm) ? plus(standing, use, by) : standing;
+    const next = keepsHost(vm) ? plus(standing, use, by) : standing;
     this.#set(project, { used: plus(used, use, by), standing: next, detachedMib });
-    for (const volume of vmVolumes(vm)) this.#plan(project, volume, by);
+    for (const volume of vmVolumes(vm)) this.#countSchedule(project, volume, by);
   }
 
   /** Adds or removes a volume without a VM. It belongs to the project of its last VM. */
@@ -106,7 +106,7 @@ export class ProjectUses {
     const mib = by * volumeUse(volume);
     const { used, standing, detachedMib } = this.of(project);
     this.#set(project, { used: { ...used, diskMib: used.diskMib + mib }, standing, detachedMib: detachedMib + mib });
-    this.#plan(project, volume, by);
+    this.#countSchedule(project, volume, by);
   }
 
   /** Adds or removes an image. It counts once, however many hosts have it. */
@@ -126,7 +126,7 @@ export class ProjectUses {
     else this.#addToSchedule(project, snapshot.parts[0]?.line ?? '', { planned: 0, taken: mib });
   }
 
-  #plan(project: string, volume: VmVolume | StoredVolume, by: 1 | -1): void {
+  #countSchedule(project: string, volume: VmVolume | StoredVolume, by: 1 | -1): void {
     const mib = scheduleUse(volume);
     if (mib > 0) this.#addToSchedule(project, lineOf(volume), { planned: by * mib, taken: 0 });
   }

@@ -15,7 +15,7 @@ const TAGS = 16;
 
 const PRIME = 0x01000193;
 
-/** The fields whose text is left out. Undefined: everything counts, at every depth. */
+/** The fields whose text is left out of the hash. If undefined, everything is hashed, at every depth. */
 type Skipped = Fields | undefined;
 
 /**
@@ -43,7 +43,7 @@ class ValueHash {
       case 'boolean':
         this.#word(value ? TAG.true : TAG.false);
         return;
-      // A list can have it, and the store keeps it. An assertion would end all daemons together.
+      // A list can contain undefined, and the store keeps it. An assertion here would crash all daemons together.
       case 'undefined':
         this.#word(TAG.null);
         return;
@@ -127,7 +127,10 @@ export function recordHash(key: string, object: object): number {
   return hash.result;
 }
 
-/** The share of a record in the hash of the state: like {@link recordHash}, but without its wording. */
+/**
+ * Returns a record's part of the state hash. Like {@link recordHash}, but it leaves out the "wording": the text of the
+ * fields in `WORDING`, such as messages.
+ */
 export function hashWithoutWording(key: string, object: object): number {
   const hash = new ValueHash();
   hash.text(key);

@@ -1,4 +1,7 @@
-/** An index of one rollout's hosts. Every host applies every turn, so a turn must not read the records of all hosts. */
+/**
+ * An index of one rollout's hosts. Every host applies each step of a rollout, so a step must not scan the records of
+ * all hosts.
+ */
 import { isTaken, type RolloutHost, type RolloutStep } from '../../model/rollout/rollout-host.ts';
 
 function mayHoldUp(one: RolloutHost): boolean {
@@ -24,7 +27,10 @@ export class RolloutHosts {
     return this.#counts[step] ?? 0;
   }
 
-  /** The hosts that are taken, have failed or list VMs, by rising id. */
+  /**
+   * The hosts that can hold up the rollout, sorted by id: those that are out of service, have failed or list VMs to
+   * wait for.
+   */
   holdingUp(): RolloutHost[] {
     return [...this.#holdingUp].sort((a, b) => a.hostId - b.hostId);
   }

@@ -1,8 +1,14 @@
-/** Indexes over snapshots and the lines of volumes. Like all indexes, they are derived and never stored. */
+/**
+ * Indexes over snapshots and lines. A "line" is the history of a volume, which its replacement continues after a
+ * restore or a failover. Like all indexes, these are derived and never stored.
+ */
 import { type Snapshot, snapshotIndex } from '../../model/snapshot/snapshot.ts';
 import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume/volume.ts';
 
-/** Values by key. A value may be added twice, so the order of the changes within an entry does not matter. */
+/**
+ * Holds several values per key, and counts each. A value may be added twice, so the order of the changes within an
+ * entry does not matter.
+ */
 class Counted<Key> {
   readonly #values = new Map<Key, Map<string, number>>();
 
@@ -70,12 +76,12 @@ export class SnapshotIndexes {
     return this.#users.of(id).sort();
   }
 
-  /** Uids of the volumes on a host that still have an `origin`. */
+  /** Uids of the volumes on a host that are still being filled from their `origin`. */
   restoringOn(hostId: number): string[] {
     return this.#restoring.of(hostId).sort();
   }
 
-  /** Uids of the volumes on a host that have a `poolMove`. */
+  /** Uids of the volumes on a host that are moving to another pool. */
   changingPoolOn(hostId: number): string[] {
     return this.#changingPool.of(hostId).sort();
   }
@@ -85,7 +91,10 @@ export class SnapshotIndexes {
     return this.#poolMib.of(`${hostId}/${pool}`);
   }
 
-  /** The same for the snapshots that would follow the volume of a line to a host. */
+  /**
+   * MiB of data in the manual and scheduled snapshots of a line that a host would have to fetch if the volume moved
+   * there.
+   */
   followingMib(line: string, hostId: number): number {
     return this.#lineMib.of(line) - this.#heldMib.of(`${hostId}/${line}`);
   }

@@ -158,7 +158,7 @@ export class ClusterState {
     return hostId == null ? [].values() : this.#tables.vmsOnHost(hostId);
   }
 
-  /** VMs on other hosts that this host reserves room for, in no particular order. */
+  /** VMs on other hosts that are moving to this host, in no particular order. */
   vmsMovingTo(hostId: number): Generator<Vm> {
     return this.#tables.vmsMovingTo(hostId);
   }
@@ -235,7 +235,10 @@ export class ClusterState {
     for (const object of [...this.objects()]) yield [recordKey(object), encodeRecord(object)];
   }
 
-  /** 16 hex digits that almost certainly differ if two states differ. The index and the wording are not included. */
+  /**
+   * Returns 16 hex digits that almost certainly differ if two states differ. The index and the wording of messages are
+   * not included.
+   */
   hash(): string {
     if (this.#hash === undefined) {
       this.#hash = new RecordHash();

@@ -74,7 +74,7 @@ export class StateTables {
     return this.#vmsNamed(this.indexes.onHost(hostId));
   }
 
-  /** VMs on other hosts that this host reserves room for, in no particular order. */
+  /** VMs on other hosts that are moving to this host, in no particular order. */
   vmsMovingTo(hostId: number): Generator<Vm> {
     return this.#vmsNamed(this.indexes.incoming(hostId));
   }
@@ -109,8 +109,8 @@ export class StateTables {
   }
 
   /**
-   * Adds an object, or replaces the one with the same key. Returns the oldest event or result if it was dropped for
-   * this one.
+   * Adds an object, or replaces the one with the same key. If the history is full, returns the oldest event or result,
+   * which was dropped to make space.
    */
   put(object: RecordObject): RecordObject | undefined {
     switch (object.kind) {

@@ -62,11 +62,11 @@ export class Transaction {
   put<T extends Subject>(next: T): T {
     const copy = copyOf(next);
     copy.modifiedIndex = this.index;
-    return this.#keep<T>(copy);
+    return this.#write<T>(copy);
   }
 
-  /** Like {@link Transaction.put}, for an object that the caller just created. */
-  #keep<T extends Subject>(next: T): T {
+  /** Like {@link Transaction.put}, but does not copy the object, because the caller has just created it. */
+  #write<T extends Subject>(next: T): T {
     const before = this.state.current(next);
     const object = this.stored(next, before);
     this.state.put(object);
@@ -88,6 +88,10 @@ export class Transaction {
     this.#note(object, nameOf(object.kind, object), null, before);
   }
 
+  /**
+   * Records a change for the store and for watchers. `before` stays the object from before the entry's first change to
+   * it.
+   */
   #note(of: ClusterObject, name: string, object: ClusterObject | null, replaced?: Subject): void {
     const key = recordKey(of);
     const earlier = this.#objects.get(key);
@@ -96,8 +100,8 @@ export class Transaction {
   }
 
   /**
-   * Keeps the changes of `work` only if its result is ok. It must be the first work of the entry, or of another
-   * attempt. Its events reach the state at the end of the outermost one.
+   * Runs `work`, and undoes its changes unless its result is ok. It must be the first work of the entry, or of an
+   * enclosing attempt. Its events reach the state only when the outermost attempt succeeds.
    */
   allOrNothing<Result extends { readonly ok: boolean }>(work: () => Result): Result {
     const changes = this.#objects.size + this.#unwatched.length + this.#events;
@@ -108,7 +112,7 @@ export class Transaction {
     const result = work();
     this.#attempt = outer;
     if (result.ok) {
-      if (outer === undefined) for (const event of attempt.events) this.#store(event);
+      if (outer === undefined) for (const event of attempt.events) this.#storeEvent(event);
       else Object.assign(outer, attempt);
       return result;
     }
@@ -134,7 +138,7 @@ export class Transaction {
     const next = copyOf(vm);
     next.modifiedIndex = this.index;
     next.status = Object.assign(copyOf(status), { message, sinceMs });
-    return this.#keep(next);
+    return this.#write(next);
   }
 
   /** Stores a released address. Watchers are not told, because its network's record shows the release. */
@@ -170,11 +174,11 @@ export class Transaction {
       ...(this.by === undefined ? {} : { by: { principal: this.by.principal, host: this.by.host } }),
     });
     this.#events += 1;
-    if (this.#attempt === undefined) this.#store(event);
+    if (this.#attempt === undefined) this.#storeEvent(event);
     else this.#attempt.events.push(event);
   }
 
-  #store(event: ClusterEvent): void {
+  #storeEvent(event: ClusterEvent): void {
     const evicted = this.state.put(event);
     this.#note(event, `${event.index}.${event.ordinal}`, event);
     if (evicted === undefined) return;
@@ -184,7 +188,7 @@ export class Transaction {
     this.#objects.delete(key);
   }
 
-  /** Stores the result of a request. The keys of the record and of its result must be in order. */
+  /** Stores the result of a request. The keys of the record and of its result must already be in canonical order. */
   request(request: RequestRecord): void {
     const { result } = request;
     const kept = result.ok && result.values === undefined ? request : inOrder(request);
@@ -209,7 +213,10 @@ export class Transaction {
   }
 }
 
-/** The changes of an entry in a copy of the state that nobody stores or watches. It has no events, and no canonical form. */
+/**
+ * A transaction for a dry run, on a copy of the state that nobody stores or watches. It records no events, and skips
+ * the canonical form.
+ */
 export class Rehearsal extends Transaction {
   protected override stored<T extends Subject>(next: T): T {
     return next;

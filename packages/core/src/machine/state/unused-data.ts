@@ -1,10 +1,10 @@
 /**
- * The images in a pool that no guest can fill: replaced volumes, and the old copies of moved ones. From command format 8
- * on, they count by their data.
+ * Indexes the volume images that no guest writes to any more: replaced volumes, and the old copies of moved ones. From
+ * command format 8 on, they count with the size of their data, not their full size.
  */
 import { type StoredVolume, usedMib, type VmVolume } from '../../model/volume/volume.ts';
 
-/** One such image. */
+/** A volume image that no guest writes to any more. */
 export interface UnusedImage {
   readonly uid: string;
   readonly pool: string;
@@ -14,12 +14,15 @@ export interface UnusedImage {
   readonly emptyMib: number;
 }
 
-/** Whether another volume has taken the place of this one in its VM. The image of a mirror keeps its whole size. */
+/**
+ * Whether another volume has replaced this one in its VM. Mirrors are excluded, because their images keep their full
+ * size.
+ */
 export function isSuperseded(volume: VmVolume | StoredVolume): boolean {
   return 'kind' in volume && (volume.replaced ?? volume.recreatedAs) !== undefined && volume.mirror === undefined;
 }
 
-/** These images, for all hosts. */
+/** The unused images of all hosts. */
 export class UnusedData {
   /** By host and uid. */
   readonly #images = new Map<number, Map<string, UnusedImage>>();
@@ -57,7 +60,7 @@ export class UnusedData {
     return mib;
   }
 
-  /** The images in a pool, by uid. */
+  /** Returns the unused images in a pool, sorted by uid. */
   in(hostId: number, pool: string): UnusedImage[] {
     const images = [...(this.#images.get(hostId)?.values() ?? [])];
     return images.filter((image) => image.pool === pool).sort((a, b) => (a.uid < b.uid ? -1 : 1));

@@ -1,6 +1,7 @@
 /**
- * The fields in which `apply` stores its own sentences. Builds may word them differently, so the hash of the state has
- * only their presence, and no rule may compare them. Hosts compare that hash: a change here needs a new command format.
+ * Lists the "wording" fields, in which `apply` stores its own messages. Builds may word them differently, so the hash
+ * of the state covers only their presence, and no rule may compare them. Hosts compare that hash, so a change here
+ * needs a new command format.
  */
 
 /** A set of fields, by name. */
@@ -12,7 +13,7 @@ export const WORDING: Fields = new Set(['message', 'failure', 'whyCold', 'overQu
 const NONE: Fields = new Set();
 const ALL: Fields = { has: () => true };
 
-/** Inside these fields, other names count as wording. */
+/** Inside each of these fields, the given set of names counts as wording instead. */
 export const WORDING_INSIDE: ReadonlyMap<string, Fields> = new Map<string, Fields>([
   // The result of a request.
   ['result', new Set(['message', 'reason', 'notes'])],

@@ -1,12 +1,12 @@
-/** Rules for all commands that give or take rights. */
+/** Rules for all commands that give or take away rights. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { covers, type Grant, grantText } from '../../model/user/role.ts';
 import { findProject } from '../project/find.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { no, notFound, type Verdict } from '../verdict.ts';
 
-/** Refuses if the requester lacks one of these grants. Nobody gives or takes more than they have. */
-export function beyondRequester({ state, by }: Transaction, grants: readonly Grant[]): Verdict | undefined {
+/** Refuses if the requester lacks one of these grants. Nobody may give or take away more rights than they have. */
+export function escalationRefusal({ state, by }: Transaction, grants: readonly Grant[]): Verdict | undefined {
   if (by?.checkedAt === undefined) return undefined;
   const ofUser = state.table('user').get(by.user)?.grants;
   const ofKey = state.table('key').get(by.key)?.grant;
@@ -20,12 +20,14 @@ export function beyondRequester({ state, by }: Transaction, grants: readonly Gra
 /** Why the requester cannot give this grant; undefined when they can. */
 export function cannotGive(tx: Transaction, grant: Grant): Verdict | undefined {
   const { project } = grant;
-  const refusal = beyondRequester(tx, [grant]);
+  const refusal = escalationRefusal(tx, [grant]);
   if (refusal !== undefined || project === undefined || findProject(tx.state, project) !== undefined) return refusal;
   return notFound('project', project, `create it with \`n3xctl project create ${project}\``);
 }
 
-/** Makes all permits from before this entry outdated. */
+/**
+ * Records that access rules have changed. Requests that were authorised before this entry then have an outdated permit.
+ */
 export function accessChanged(tx: Transaction): void {
   const { cluster } = tx.state;
   if (cluster !== undefined) tx.put({ ...cluster, accessIndex: tx.index });

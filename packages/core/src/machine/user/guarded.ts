@@ -1,4 +1,4 @@
-/** When a cluster stops trusting its agents. */
+/** Decides which hosts are confined. A cluster stops trusting its agents once it has users, keys or secrets. */
 import type { ClusterState } from '../state/state.ts';
 
 /** A cluster with an object of one of these kinds has something to protect. */

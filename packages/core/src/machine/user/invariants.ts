@@ -4,7 +4,10 @@ import { fullKeyName } from '../../model/user/user.ts';
 import { findProject } from '../project/find.ts';
 import type { ClusterState } from '../state/state.ts';
 
-/** No grant outlives its project, and no key its user. Otherwise a new one with the same name would inherit it. */
+/**
+ * Checks that no grant outlives its project and no key its user, because a new project or user with the same name would
+ * inherit it. Also checks that machine keys have unique names.
+ */
 export function checkUsers(state: ClusterState, found: string[]): void {
   const check = (whose: string, grant: Grant | undefined): void => {
     if (grant?.project === undefined || findProject(state, grant.project) !== undefined) return;

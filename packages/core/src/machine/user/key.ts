@@ -30,7 +30,7 @@ export function machineKey(state: ClusterState, name: string): Key | undefined {
   return undefined;
 }
 
-function isOld(tx: Transaction, key: Key): boolean {
+function isLongExpired(tx: Transaction, key: Key): boolean {
   return key.expiresAtMs + KEPT_MS < tx.atMs;
 }
 
@@ -40,7 +40,7 @@ export function cannotAddKey(tx: Transaction, secretHash: string, user: string |
   if (keys.get(keyIdOf(secretHash)) !== undefined) {
     return no(ERROR_CODES.conflict, 'a key with this secret exists already: use a new secret');
   }
-  const kept = [...keys.all()].filter((key) => !isOld(tx, key));
+  const kept = [...keys.all()].filter((key) => !isLongExpired(tx, key));
   const wayOut = 'revoke one with `n3xctl key revoke`';
   if (kept.length >= KEYS_MAX) return no(ERROR_CODES.refused, `the cluster has ${KEYS_MAX} keys: ${wayOut}`);
   if (user === undefined || kept.filter((key) => key.user === user).length < USER_KEYS_MAX) return undefined;
@@ -54,7 +54,7 @@ export function addKey(
   lifeMs: number,
   hostIds: readonly number[] = [],
 ): Key {
-  for (const old of [...tx.state.table('key').all()]) if (isOld(tx, old)) tx.delete(old);
+  for (const old of [...tx.state.table('key').all()]) if (isLongExpired(tx, old)) tx.delete(old);
   const host = tx.state.hostByName(tx.by?.host);
   return tx.put<Key>({
     ...key,
@@ -104,7 +104,10 @@ export function applyKeyCreate(tx: Transaction, command: UserCommand<'keyCreate'
   return done();
 }
 
-/** `keyInvite`. Only a login has all rights of its user, so any other caller could gain some. */
+/**
+ * `keyInvite`. Only a login may call it: an invitation has all rights of its user, so any other caller could gain
+ * rights.
+ */
 export function applyKeyInvite(tx: Transaction, { secretHash, ttlSeconds }: UserCommand<'keyInvite'>): Verdict {
   const login = tx.state.table('key').get(tx.by?.key);
   if (login?.type !== 'login' || login.user === undefined) {
@@ -116,7 +119,8 @@ export function applyKeyInvite(tx: Transaction, { secretHash, ttlSeconds }: User
   const { user, id: madeWith, hostIds } = login;
   const refusal = cannotAddKey(tx, secretHash, user);
   if (refusal !== undefined) return refusal;
-  // Each host that has seen the login could have sent this request.
+  // The invitation inherits the login's `hostIds`, because each host that has seen the login could have sent this
+  // request.
   const { id } = addKey(tx, { type: 'invitation', secretHash, user, madeWith }, ttlSeconds * 1000, hostIds);
   tx.event({ kind: 'user', name: user }, 'Invited', `with invitation ${id}, by key ${madeWith}`);
   return done();
@@ -153,7 +157,7 @@ export function revokeKey(tx: Transaction, key: Key, why: string): void {
   tx.event({ kind: 'key', name: key.id }, 'Revoked', `${key.type} of ${principalOf(key)}: ${why}`);
   for (const made of [...keys.all()]) if (made.madeWith === key.id) tx.delete(made);
   if (key.type !== 'machine') return;
-  // The key of a user invites in that user's name.
+  // A user's machine key makes its invitations in that user's name.
   const maker = key.user ?? principalOf(key);
   for (const made of [...keys.all()]) if (made.type === 'invitation' && made.maker === maker) tx.delete(made);
 }
@@ -170,7 +174,7 @@ export function applyKeyRevoke(tx: Transaction, { id }: UserCommand<'keyRevoke'>
 export function applyKeyUsed(tx: Transaction, { id, hostId }: UserCommand<'keyUsed'>): Verdict {
   const key = tx.state.table('key').get(id);
   if (key === undefined || key.expiresAtMs <= tx.atMs) return unchanged();
-  // A former host may still turn out to be compromised.
+  // Keeps the ids of former hosts, because such a host may still turn out to be compromised.
   const former = new Set(tx.state.cluster?.formerHosts?.map((host) => host.id));
   const hostIds = [...new Set([...key.hostIds, hostId])].filter(
     (one) => former.has(one) || tx.state.host(one) !== undefined,

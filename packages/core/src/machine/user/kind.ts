@@ -1,4 +1,4 @@
-/** Users, their keys, and policies. */
+/** Registers the commands, rules and invariants of users, their keys, and policies. */
 import { kind } from '../kind.ts';
 import { USER_COMMANDS } from './commands.ts';
 import { checkUsers } from './invariants.ts';
@@ -13,7 +13,6 @@ import {
   applyUserSet,
 } from './user.ts';
 
-/** Users, their keys, and policies. */
 export const USER = kind({
   commands: USER_COMMANDS,
   rules: {

@@ -1,16 +1,22 @@
 /**
- * Finds the policies that may treat two names of a VM differently. Cedar can only compare a name with a text in the
- * policy, or match it against one. So if no text tells the names apart, every decision stays the same: for all users,
- * actions and addresses.
+ * Finds the policies whose decisions may change when a VM is renamed. Cedar can only compare a name with a string
+ * literal in the policy, or match it against one as a pattern. So if no literal tells the two names apart, every
+ * decision stays the same: for all users, actions and addresses.
  */
 
 import type { ClusterState } from '../state/state.ts';
 
-/** A comment, or a text. The first group is set for the id of an entity that is not named after a VM. */
+/**
+ * Matches a comment or a string literal. The first group is set if the literal is the id of an entity that is not named
+ * after a VM.
+ */
 const TOKEN = /\/\/[^\r\n]*|(\b(?:User|Key|Role|Action|Project|Host|Network)::)?"((?:[^"\\]|\\.)*)"/gs;
 
-/** The texts of a policy. Other escapes than these stand for characters that no name has. */
-function textsOf(policy: string): string[] {
+/**
+ * Returns the string literals of a policy, with hexadecimal and Unicode escapes decoded. Other escapes stand for
+ * characters that no name contains.
+ */
+function stringLiteralsOf(policy: string): string[] {
   const decoded = (_: string, short?: string, long?: string): string =>
     String.fromCharCode(Number.parseInt(short ?? long?.replaceAll('_', '') ?? '', 16));
   return [...policy.matchAll(TOKEN)].flatMap(([, other, text]) =>
@@ -18,7 +24,10 @@ function textsOf(policy: string): string[] {
   );
 }
 
-/** The positions in a pattern that `text` can reach, in order. A star stands for any characters. */
+/**
+ * Matches `text` against the start of a wildcard pattern, and returns the positions in the pattern where the match can
+ * end, sorted. A star stands for any characters.
+ */
 function positionsAfter(pattern: string, text: string): number[] {
   const withSkips = (at: number): number[] => (pattern[at] === '*' ? [at, at + 1] : [at]);
   let positions = withSkips(0);
@@ -31,7 +40,7 @@ function positionsAfter(pattern: string, text: string): number[] {
 
 /** Whether a policy can tell the names apart, or the names of their volumes and snapshots, including future ones. */
 export function tellsApart(policy: string, from: string, to: string, volumes: readonly string[]): boolean {
-  return textsOf(policy).some((text) => {
+  return stringLiteralsOf(policy).some((text) => {
     const pattern = text.replace(/\*+/g, '*');
     const matches = (name: string): boolean => positionsAfter(pattern, name).includes(pattern.length);
     if (positionsAfter(pattern, `${from}.`).join() !== positionsAfter(pattern, `${to}.`).join()) return true;
@@ -39,7 +48,7 @@ export function tellsApart(policy: string, from: string, to: string, volumes: re
   });
 }
 
-/** The names of the policies that may decide otherwise about a VM or its data once it is called `to`. */
+/** Returns the names of the policies that may decide differently about a VM or its data once it is renamed to `to`. */
 export function policiesNaming(state: ClusterState, from: string, to: string): string[] {
   const detached = [...state.table('volume').all()].filter(({ formerVm }) => formerVm === from);
   const volumes = [...(state.vm(from)?.volumes ?? []), ...detached].map(({ name }) => name);

@@ -6,10 +6,10 @@ import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { UserCommand } from './commands.ts';
 import { accessChanged } from './grants.ts';
 
-/** The language of hosts that do not report one. */
+/** The version of the Cedar language that is assumed for hosts that report none. */
 const FIRST_LANGUAGE = 405;
 
-/** `policySet`. Refused until all hosts can read it. */
+/** `policySet`. Refused until all hosts support the policy's version of Cedar. */
 export function applyPolicySet(tx: Transaction, { name, text, language }: UserCommand<'policySet'>): Verdict {
   const policies = tx.state.table('policy');
   const known = policies.get(name);

@@ -5,7 +5,7 @@ import { GRANTS_MAX, keyIdOf, USERS_MAX, type User } from '../../model/user/user
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { UserCommand } from './commands.ts';
-import { beyondRequester, cannotGive } from './grants.ts';
+import { cannotGive, escalationRefusal } from './grants.ts';
 import { addKey, cannotAddKey } from './key.ts';
 
 function unknownUser(name: string): Verdict {
@@ -20,8 +20,8 @@ function isAdmin({ disabled, grants }: User): boolean {
   return !disabled && covers(grants, { role: 'admin' });
 }
 
-/** Only the socket may remove the last admin, because nobody else could undo that. */
-function lastAdmin(tx: Transaction, user: User): Verdict | undefined {
+/** Refuses to remove the last admin, unless the request comes from the socket. Nobody else could undo that. */
+function lastAdminRefusal(tx: Transaction, user: User): Verdict | undefined {
   if (tx.by?.checkedAt === undefined || !isAdmin(user)) return undefined;
   for (const other of tx.state.table('user').all()) if (other.name !== user.name && isAdmin(other)) return undefined;
   const message = `${user.name} is the last admin: grant the role to another user first, or run this as root on a server`;
@@ -51,14 +51,14 @@ function create(tx: Transaction, name: string): User {
   });
 }
 
-function give(tx: Transaction, user: User, grant: Grant): Verdict {
+function addGrant(tx: Transaction, user: User, grant: Grant): Verdict {
   if (user.grants.some((one) => isSame(one, grant))) return unchanged();
   tx.put({ ...user, grants: [...user.grants, grant] });
   tx.event({ kind: 'user', name: user.name }, 'Granted', grantText(grant));
   return done();
 }
 
-/** An unused invitation must not be a way back for the principal who made it. */
+/** Deletes the invitations that this principal has made, so that they cannot use one to regain access. */
 function dropInvitationsBy(tx: Transaction, name: string): void {
   const keys = [...tx.state.table('key').all()];
   for (const key of keys) if (key.type === 'invitation' && key.maker === name) tx.delete(key);
@@ -81,12 +81,12 @@ export function applyUserInvite(tx: Transaction, command: UserCommand<'userInvit
     return no(ERROR_CODES.refused, `user ${name} is disabled: run \`n3xctl user enable ${name}\` first`, { name });
   }
   const refusal =
-    (known === undefined ? tooManyUsers(tx) : beyondRequester(tx, known.grants)) ??
+    (known === undefined ? tooManyUsers(tx) : escalationRefusal(tx, known.grants)) ??
     (grant === undefined ? undefined : (cannotGive(tx, grant) ?? tooManyGrants(known, grant))) ??
     cannotAddKey(tx, secretHash, name);
   if (refusal !== undefined) return refusal;
   const user = known ?? create(tx, name);
-  if (grant !== undefined) give(tx, user, grant);
+  if (grant !== undefined) addGrant(tx, user, grant);
   addKey(tx, { type: 'invitation', secretHash, user: name }, ttlSeconds * 1000);
   tx.event({ kind: 'user', name }, 'Invited', `with invitation ${keyIdOf(secretHash)}`);
   return done();
@@ -97,7 +97,7 @@ export function applyUserSet(tx: Transaction, { name, disabled }: UserCommand<'u
   const user = tx.state.table('user').get(name);
   if (user === undefined) return unknownUser(name);
   if (user.disabled === disabled) return unchanged();
-  const refusal = beyondRequester(tx, user.grants) ?? lastAdmin(tx, user);
+  const refusal = escalationRefusal(tx, user.grants) ?? lastAdminRefusal(tx, user);
   if (refusal !== undefined) return refusal;
   tx.put({ ...user, disabled });
   dropInvitationsBy(tx, name);
@@ -109,7 +109,7 @@ export function applyUserSet(tx: Transaction, { name, disabled }: UserCommand<'u
 export function applyUserDelete(tx: Transaction, { name }: UserCommand<'userDelete'>): Verdict {
   const user = tx.state.table('user').get(name);
   if (user === undefined) return unknownUser(name);
-  const refusal = beyondRequester(tx, user.grants) ?? lastAdmin(tx, user);
+  const refusal = escalationRefusal(tx, user.grants) ?? lastAdminRefusal(tx, user);
   if (refusal !== undefined) return refusal;
   for (const key of [...tx.state.table('key').all()]) if (key.user === name) tx.delete(key);
   dropInvitationsBy(tx, name);
@@ -123,14 +123,14 @@ export function applyUserGrant(tx: Transaction, { name, grant }: UserCommand<'us
   const user = tx.state.table('user').get(name);
   const refusal = cannotGive(tx, grant) ?? tooManyGrants(user, grant);
   if (refusal !== undefined) return refusal;
-  return user === undefined ? unknownUser(name) : give(tx, user, grant);
+  return user === undefined ? unknownUser(name) : addGrant(tx, user, grant);
 }
 
 /** `userRevoke`. Refuses if the user has the role only through another grant, since success would mislead. */
 export function applyUserRevoke(tx: Transaction, { name, grant }: UserCommand<'userRevoke'>): Verdict {
   const user = tx.state.table('user').get(name);
   if (user === undefined) return unknownUser(name);
-  const refusal = beyondRequester(tx, [grant]) ?? (grant.role === 'admin' ? lastAdmin(tx, user) : undefined);
+  const refusal = escalationRefusal(tx, [grant]) ?? (grant.role === 'admin' ? lastAdminRefusal(tx, user) : undefined);
   if (refusal !== undefined) return refusal;
   const grants = user.grants.filter((one) => !isSame(one, grant));
   if (grants.length === user.grants.length) {

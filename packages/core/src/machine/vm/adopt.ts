@@ -1,4 +1,6 @@
-/** Adopts microVMs that existed on a host before, and hands VMs back. */
+/**
+ * Adopts microVMs that existed on a host before n3x managed it, and hands VMs back to their hosts as unmanaged ones.
+ */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { usedDevices } from '../../model/device/device-uses.ts';
@@ -35,7 +37,7 @@ export function applyVmAdopt(tx: Transaction, command: VmCommand<'vmAdopt'>, { c
   const draft = draftVm(tx.state, cluster, command, tx);
   if (draft.type === 'refused') return draft.verdict;
   if (draft.type === 'there') return unchanged();
-  // The existing microVM of the same name is the one to adopt, so it is no obstacle.
+  // Ignores the misfit `taken`: the existing microVM of the same name is the one to adopt.
   const against = misfits(draft.vm, host, tx.state.indexes).filter(({ rule }) => rule !== 'taken');
   const refusal = unfit(draft.vm, host, against, 'It keeps running there, unmanaged');
   if (refusal !== undefined) return refusal;
@@ -53,8 +55,9 @@ export function applyVmAdopt(tx: Transaction, command: VmCommand<'vmAdopt'>, { c
 }
 
 /**
- * `vmRelease`. The host removes the marks of n3x and leaves everything else as it is. Then the record is deleted. For a VM with
- * declared volumes, it only begins the transfer in the result's `transfer`, and must be repeated after that.
+ * `vmRelease`. The host removes the marks of n3x and leaves everything else as it is. Then the record is deleted. For a
+ * VM with declared volumes, the command only starts the transfer that the result's `transfer` names, and must be
+ * repeated once that has ended.
  */
 export function applyVmRelease(tx: Transaction, command: VmCommand<'vmRelease'>): Verdict {
   const { name, ifModifiedIndex } = command;

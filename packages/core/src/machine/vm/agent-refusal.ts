@@ -4,7 +4,10 @@ import { FIRST_HARDWARE, hardwareOf } from '../../model/vm/hardware-revision.ts'
 import type { Vm } from '../../model/vm/vm.ts';
 import { no, type Verdict } from '../verdict.ts';
 
-/** In the first hardware revision, a generated guest has an agent only for its mounted volumes. A module may add one. */
+/**
+ * Refuses an `agent` probe for a guest that has no guest agent. In the first hardware revision, a generated guest has
+ * one only if it has mounted volumes, or if a module adds one.
+ */
 export function agentRefusal(vm: Pick<Vm, 'name' | 'spec' | 'hardware'>): Verdict | undefined {
   const { source, readiness, health } = vm.spec;
   if (readiness.type !== 'agent' && health?.probe?.type !== 'agent') return undefined;

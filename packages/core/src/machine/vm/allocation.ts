@@ -28,20 +28,20 @@ export type AllocationResult =
   | { readonly ok: false; readonly message: string };
 
 /**
- * `02:6e:ss:ss:ss:ii`: locally administered unicast, with three bytes for the slot and one for the position
- * that the interface began at.
+ * Returns the MAC `02:6e:ss:ss:ss:ii`: locally administered unicast, with three bytes for the slot and one for the
+ * interface's original position.
  */
 function mac(slot: number, position: number): string {
   const bytes = [(slot >>> 16) & 0xff, (slot >>> 8) & 0xff, slot & 0xff, position];
   return OWN_MAC_PREFIX + bytes.map((byte) => byte.toString(16).padStart(2, '0')).join(':');
 }
 
-function freePort(state: ClusterState, start: number, mine: ReadonlySet<number>): number | undefined {
+function freePort(state: ClusterState, start: number, reserved: ReadonlySet<number>): number | undefined {
   const [first, last] = AUTO_PORTS;
   const count = last - first + 1;
   for (let i = 0; i < count; i++) {
     const port = first + ((start + i) % count);
-    if (!state.indexes.portTaken(port) && !mine.has(port)) return port;
+    if (!state.indexes.portTaken(port) && !reserved.has(port)) return port;
   }
   return undefined;
 }
@@ -70,7 +70,10 @@ function hostPortsFor(
   return { ports };
 }
 
-/** Replaces the automatic host ports of a VM that are in `used`. Undefined when no port is free. */
+/**
+ * Returns the VM's host ports, with each automatic port that is in `used` replaced by a free one. Undefined when no
+ * port is free.
+ */
 export function otherPorts(
   state: ClusterState,
   { spec, allocation }: Pick<Vm, 'spec' | 'allocation'>,
@@ -94,14 +97,20 @@ function interfacesAndForwards({ source }: VmSpec): { interfaces: readonly Inter
   return source.kind === 'inline' ? source : { interfaces: [], forwards: [] };
 }
 
-/** Taps that n3x connects have another prefix, by which network managers of the host can leave them alone. */
+/**
+ * Returns the name of an interface on the host. Taps that n3x connects to a network get a different prefix, so that the
+ * host's network managers can be told to ignore them.
+ */
 function interfaceName(state: ClusterState, slot: number, one: Interface, position: number): string {
   const network = one.type === 'tap' && one.network !== undefined && state.table('network').get(one.network);
   const isLinked = network !== false && network?.spec.link !== undefined;
   return `${isLinked ? 'n3-t' : 'n3x'}${slot.toString(36)}x${position}`;
 }
 
-/** The MAC of each interface: the chosen one, else the one in `kept`, else that of its position, else any free one. */
+/**
+ * Returns the MAC of each interface: the one in its spec, else the one in `kept`, else the one derived from its
+ * position, else the next free one.
+ */
 function macsFor(
   state: ClusterState,
   slot: number,
@@ -159,7 +168,7 @@ export function reallocate(
   if ('message' in given) return { ok: false, message: given.message };
   const { machineId } = vm.allocation;
   const old = interfacesAndForwards(vm.spec).interfaces;
-  // A chosen MAC goes with its setting.
+  // A MAC that the user chose is not kept: it lasts only as long as the spec names it.
   const keptMacs = pairs.map((from, at) =>
     from === undefined || (old[from]?.mac ?? interfaces[at]?.mac) !== undefined ? undefined : vm.allocation.macs[from],
   );

@@ -1,6 +1,6 @@
 /**
- * Clones. One entry creates the VM, asks for a snapshot of its source, and gives it volumes that will be restored from
- * that snapshot. The hosts do the rest as for any restore, and the snapshot expires afterwards.
+ * Clones VMs. One entry creates the VM, requests a snapshot of its source, and gives it volumes that will be restored
+ * from that snapshot. The hosts do the rest as for any restore, and the snapshot expires afterwards.
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
@@ -40,7 +40,7 @@ type Clone = VmCommand<'vmClone'>;
 interface Data {
   /** The id of the snapshot. Absent if the source has no data. */
   readonly snapshot?: string;
-  /** Volumes of the source. `part` is the uid that one has in the snapshot. */
+  /** Volumes of the source. `part` is the uid that the volume has in the snapshot. */
   readonly volumes: readonly (VmVolume & { readonly part: string })[];
   readonly leftOut: readonly string[];
 }
@@ -52,12 +52,14 @@ interface CloneDraft extends NamedDraft {
   readonly host: Host | undefined;
 }
 
+/** Returns the data for a clone of the VM as it is now, or why no snapshot of it can be taken. */
 function presentData(state: ClusterState, vm: Vm, index: number): Data | string {
   const volumes = vmVolumes(vm).map((volume) => ({ ...volume, part: volume.uid }));
   if (!volumes.some(({ created }) => created) && vm.foundVolumes === undefined) return { volumes, leftOut: [] };
   return snapshotProblem(state, { vm, purpose: 'clone' }) ?? { snapshot: snapshotId(index), volumes, leftOut: [] };
 }
 
+/** Returns the data for a clone from an existing snapshot, or why that snapshot cannot be used. */
 function earlierData(state: ClusterState, vm: Vm, snapshot: Snapshot): Data | string {
   const { id, name, parts } = snapshot;
   const volumes = vmVolumes(vm).flatMap((volume) => {
@@ -91,7 +93,10 @@ function copyProblem(state: ClusterState, host: Host, volumes: readonly VmVolume
   return peerProblem(state, host, volumes);
 }
 
-/** The first host that fits, or why none does. On the host with the data, nothing has to cross the network. */
+/**
+ * Returns the first host that fits the clone, or why none does. The host with the data comes first, because there
+ * nothing has to cross the network.
+ */
 function hostFor(state: ClusterState, vm: Vm, { snapshot, volumes }: Data, asked: Host | undefined): Host | string {
   const isNear = ({ id }: Host): number => Number(id === volumes[0]?.place?.hostId);
   const hosts = asked ? [asked] : [...state.hosts()].sort((a, b) => isNear(b) - isNear(a) || a.id - b.id);
@@ -106,7 +111,7 @@ function hostFor(state: ClusterState, vm: Vm, { snapshot, volumes }: Data, asked
   return problems.slice(0, 3).join('; ');
 }
 
-/** What a VM has beside its spec. A clone begins without it. */
+/** Describes the settings and data that a VM has outside its spec, which a clone does not get. */
 function extrasOf(state: ClusterState, vm: Vm): string[] {
   const rules = (vm.allocation.addresses ?? []).flatMap(
     ({ network }) => state.table('network').get(network)?.spec.rules ?? [],
@@ -124,7 +129,10 @@ function extrasOf(state: ClusterState, vm: Vm): string[] {
   ].filter((one) => typeof one === 'string');
 }
 
-/** What the data needs: the same system, and the same kind of machine. */
+/**
+ * Returns the fields that a clone inherits because the copied data depends on them: the same system, and the same kind
+ * of machine.
+ */
 function inherited(source: Vm): Pick<Vm, 'clonedFrom' | 'stateVersion' | 'identity' | 'keyChange'> {
   const { name, stateVersion, identity: { machineType } = {} } = source;
   const pins = ownPins(source) ?? [];
@@ -136,7 +144,7 @@ function inherited(source: Vm): Pick<Vm, 'clonedFrom' | 'stateVersion' | 'identi
   };
 }
 
-function creation({ to: name, uid, power }: Clone, spec: VmSpec, { snapshot, volumes }: Data, source: Vm) {
+function createCommand({ to: name, uid, power }: Clone, spec: VmSpec, { snapshot, volumes }: Data, source: Vm) {
   const declared = declarationsOf(source).flatMap((one) => {
     const found = volumes.find((volume) => volume.name === one.name);
     return found ? { ...one, sizeMib: found.sizeMib } : [];
@@ -169,12 +177,14 @@ function draftClone(
       `your flake sets its MACs and disks. Add a guest there, and run \`n3xctl vm create ${to} --flake REF\``,
     );
   }
-  const common = source.dataPlaces?.find(
+  const sharedPlace = source.dataPlaces?.find(
     ({ type, path, fullPath, readOnly }) =>
       !readOnly && (fullPath !== undefined || (type === 'image' && path.startsWith('/'))),
   );
-  if (common !== undefined)
-    return refuse(`both guests would write to ${common.fullPath ?? common.path}. Give its module a relative path`);
+  if (sharedPlace !== undefined)
+    return refuse(
+      `both guests would write to ${sharedPlace.fullPath ?? sharedPlace.path}. Give its module a relative path`,
+    );
   const snapshot = state.table('snapshot').get(command.snapshot);
   if (command.snapshot !== undefined && snapshot === undefined) return unknownSnapshot(command.snapshot);
   const asked = state.hostByName(command.host);
@@ -197,7 +207,7 @@ function draftClone(
   // The ports and probes of the source may need its interfaces.
   const [unfit] = (command.interfaces && vmSpecSchema.safeParse(spec).error?.issues) ?? [];
   if (unfit !== undefined) return refuse(`${unfit.message}: choose other interfaces`);
-  const draft = draftVm(state, cluster, creation(command, spec, data, source), at);
+  const draft = draftVm(state, cluster, createCommand(command, spec, data, source), at);
   if (draft.type === 'refused') return draft.verdict;
   const vm = { ...draft.vm, ...inherited(source), ...(draft.vm.hardware && { hardware: hardwareOf(source) }) };
   const host = data.snapshot === undefined && asked === undefined ? undefined : hostFor(state, vm, data, asked);
@@ -215,7 +225,10 @@ function draftClone(
   return { vm, source, data, host, notes };
 }
 
-/** The clone with volumes that wait for their data. Each begins its own line, so it has no snapshots of the source. */
+/**
+ * Returns the clone with volumes that will be restored from the snapshot. Each starts its own history, so it has none
+ * of the source's snapshots.
+ */
 function awaitingData(vm: Vm, snapshot: string, data: Data): Vm {
   const volumes = vmVolumes(vm).map((volume, at): VmVolume => {
     const { part = '', madeAs } = data.volumes[at] ?? {};
@@ -232,7 +245,7 @@ export function applyVmClone(tx: Transaction, command: Clone, entry: Entry): Ver
   if ('ok' in draft) return draft;
   const { source, data, host, notes } = draft;
   return tx.allOrNothing(() => {
-    const created = applyVmCreate(tx, creation(command, draft.vm.spec, data, source), entry);
+    const created = applyVmCreate(tx, createCommand(command, draft.vm.spec, data, source), entry);
     if (!created.ok) return created;
     const vm = tx.put(draft.vm);
     const assigned = host && assign(tx, state.cluster ?? entry.cluster, vm, host, ' as a clone', { maker: 'user' });

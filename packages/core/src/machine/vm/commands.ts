@@ -13,7 +13,7 @@ const PORTS_IN_USE_MAX = 256;
 /** Kills the guest without a shutdown. */
 const force = since(7, 'refuse', z.literal(true).optional());
 
-/** A host's verdict on a build that had to prove itself: its guest was ready, or will not be. */
+/** A host's verdict on a new build: whether its guest became ready, or has failed to. */
 const gateSchema = z.strictObject({
   /** Generation of the revision. The verdict is void if the VM has another revision by now. */
   generation: z.int().min(1),
@@ -98,7 +98,10 @@ export const VM_COMMANDS = [
     /** Replace the interfaces of the source. */
     interfaces: since(7, 'refuse', z.array(interfaceSchema).max(INTERFACES_MAX).optional()),
   }),
-  /** Renames a VM. `force`: although a collection or a policy has its name. The result has `notes`, one per line. */
+  /**
+   * Renames a VM. With `force`, it does so even if a collection or a policy names the VM. The result has `notes`, one
+   * per line.
+   */
   z.strictObject({
     type: z.literal('vmRename'),
     name: vmNameSchema,
@@ -118,8 +121,8 @@ export const VM_COMMANDS = [
   /** Hands a VM back to its host. n3x forgets it, and its process keeps running. */
   z.strictObject({ type: z.literal('vmRelease'), name: vmNameSchema, ifModifiedIndex: z.int().optional() }),
   /**
-   * The leader of `term` has seen the lease of the VM's host expire, so the VM no longer runs there. Void in the log of
-   * another term, because that term's leader may have renewed the lease.
+   * The leader of `term` has seen the lease of the VM's host expire, so the VM no longer runs there. Ignored if it is
+   * committed in another term, because that term's leader may have renewed the lease.
    */
   z.strictObject({
     type: z.literal('vmFailover'),
@@ -143,7 +146,7 @@ export const VM_COMMANDS = [
     /** The move that it was removed for. An earlier move may have been cancelled, and the VM started again since. */
     moveIndex: z.int().optional(),
   }),
-  /** The host has done its part of the VM's `fenceChange` with this index. */
+  /** The host confirms its part of the change to the VM's fencing, the `fenceChange` with this index. */
   z.strictObject({ type: z.literal('vmFenceConfirmed'), hostId, name: vmNameSchema, uid, index: z.int().min(1) }),
   /** Other programs on the host use these ports. If the cluster chose them for the VM, it chooses others. */
   z.strictObject({

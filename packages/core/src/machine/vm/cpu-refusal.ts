@@ -14,7 +14,7 @@ import {
   parseCpu,
 } from '../../model/placement/cpu-choice.ts';
 import { CPU_FEATURES, CPU_MODELS, ENLIGHTENMENTS } from '../../model/placement/cpu-names.ts';
-import { withNeeds } from '../../model/vm/hyper-v.ts';
+import { withPrerequisites } from '../../model/vm/hyper-v.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
@@ -26,7 +26,7 @@ function guestProblem({ source, placement }: VmSpec): string | undefined {
   return placement.system === 'aarch64-linux' ? '--cpu is for guests of x86_64: use --cpu default' : undefined;
 }
 
-function formProblem({ model, on, off, settings, malformed }: CpuChoice): string | undefined {
+function syntaxProblem({ model, on, off, settings, malformed }: CpuChoice): string | undefined {
   if (!/^\w[\w.-]*$/.test(model)) return '--cpu begins with a model, as in host,-vmx';
   if (malformed.length > 0) {
     return `--cpu cannot have "${malformed[0]}": write +FLAG, -FLAG, level=N, kvm=off or hv-vendor-id=NAME`;
@@ -35,13 +35,13 @@ function formProblem({ model, on, off, settings, malformed }: CpuChoice): string
     return `--cpu has more than ${CPU_PARTS_MAX} flags: begin with a closer model`;
   }
   for (const flag of on) {
-    const needed = withNeeds(flag).find((one) => off.includes(one));
+    const needed = withPrerequisites(flag).find((one) => off.includes(one));
     if (needed !== undefined) return `--cpu cannot have both +${flag} and -${needed}: remove one`;
   }
   return undefined;
 }
 
-function unknown(what: string, names: readonly string[], known: readonly string[]): string | undefined {
+function unknownNameProblem(what: string, names: readonly string[], known: readonly string[]): string | undefined {
   const name = names.find((one) => !known.includes(one));
   if (name === undefined) return undefined;
   const near = nearest(name, known);
@@ -49,14 +49,14 @@ function unknown(what: string, names: readonly string[], known: readonly string[
   return `no host has a CPU ${what} ${name}: ${wayOut}`;
 }
 
-/** A host may have names that are newer than n3x. */
+/** Reports a CPU model or flag that neither n3x nor any host knows. A host may report names that are newer than n3x. */
 function nameProblem({ model, on, off }: CpuChoice, hosts: readonly Host[]): string | undefined {
   const sets = (field: 'allModels' | 'features') => [...new Set(hosts.map(({ facts }) => facts?.processor?.[field]))];
   const models = sets('allModels').flatMap((packed) => [...CPU_MODELS.unpack(packed)]);
   const flags = sets('features').flatMap((packed) => [...CPU_FEATURES.unpack(packed)]);
   return (
-    unknown('model', [model], [HOST_MODEL, ...CPU_LEVELS.keys(), ...CPU_MODELS.names, ...models]) ??
-    unknown('flag', [...on, ...off], [...CPU_FEATURES.names, ...ENLIGHTENMENTS.names, ...CET, ...flags])
+    unknownNameProblem('model', [model], [HOST_MODEL, ...CPU_LEVELS.keys(), ...CPU_MODELS.names, ...models]) ??
+    unknownNameProblem('flag', [...on, ...off], [...CPU_FEATURES.names, ...ENLIGHTENMENTS.names, ...CET, ...flags])
   );
 }
 
@@ -69,12 +69,15 @@ function hostProblem(cpu: string, hosts: readonly Host[]): string | undefined {
   return problem && `no host can give it the CPU ${cpu}. ${host?.name}${kvm} lacks ${problem.lacks}: ${problem.wayOut}`;
 }
 
-/** Why a VM or set cannot have this spec. A CPU that it has had `before` stays allowed when its hosts have changed. */
+/**
+ * Refuses the `cpu` of a VM or set if it is invalid or no host offers it. A CPU that is unchanged from `before` is not
+ * checked against the hosts again, because they may have changed.
+ */
 export function cpuRefusal(state: ClusterState, name: string, spec: VmSpec, before?: VmSpec): Verdict | undefined {
   const { cpu } = spec;
   if (cpu === undefined) return undefined;
   const choice = parseCpu(cpu);
-  let message = guestProblem(spec) ?? formProblem(choice);
+  let message = guestProblem(spec) ?? syntaxProblem(choice);
   if (cpu !== before?.cpu) {
     const hosts = [...state.hosts()].sort((a, b) => a.id - b.id);
     message ??= nameProblem(choice, hosts) ?? hostProblem(cpu, hosts);

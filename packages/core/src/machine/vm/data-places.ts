@@ -1,4 +1,7 @@
-/** Keeps a VM's list of places with data up to date, and with it the host that the VM is bound to. */
+/**
+ * Keeps a VM's `dataPlaces` and `home` up to date. A "place" is a disk image, share or device in which the guest's own
+ * Nix code keeps data. A VM's "home" is the host that it is bound to, because it has data there that no volume holds.
+ */
 
 import type { Host } from '../../model/host/host.ts';
 import { buildGeneration, type Vm, type VmSpec } from '../../model/vm/vm.ts';
@@ -31,19 +34,24 @@ export function withHomeOn(vm: Vm, host: Host | undefined): Vm {
   return unsavedPlaces(vm).length === 0 ? rest : { ...rest, home: { hostId: host.id, host: host.name } };
 }
 
-/** The same on its present host. Call this after a change of its places or its declared volumes. */
+/**
+ * Like {@link withHomeOn}, for the VM's current host. Call this after a change of its places or its declared volumes.
+ */
 export function withHome(state: ClusterState, vm: Vm): Vm {
   return withHomeOn(vm, state.host(vm.assignment?.hostId));
 }
 
-/** A VM that its host has removed in order, and that therefore has nothing to return to. */
+/** Clears the home of a VM that its host has removed cleanly, so that it has no data to return to. */
 export function withoutHome(vm: Vm): Vm {
   if (vm.dataPlaces === undefined) return vm;
   const { home: _, ...rest } = vm;
   return rest;
 }
 
-/** The places of the installed build. A host starts no build before the log has its evaluation, except an adopted one. */
+/**
+ * Returns the places of the installed build. A host starts a build only after its evaluation is in the log, unless the
+ * VM was adopted.
+ */
 function reportedPlaces(vm: Vm): readonly DataPlace[] {
   const { evaluated, pid, built } = vm.status;
   if ((evaluated ?? pid ?? vm.adoptedAt) === undefined) return vm.dataPlaces ?? [];
@@ -53,7 +61,10 @@ function reportedPlaces(vm: Vm): readonly DataPlace[] {
   return (isOutdated ? vm.dataPlaces : undefined) ?? countedPlaces(vm);
 }
 
-/** The VM with the places in its status. Those of the previous build stay until the new build has proved itself. */
+/**
+ * Updates the VM's places from its reported status. Those of the previous build stay until the new build has been
+ * ready.
+ */
 export function withReportedPlaces(state: ClusterState, vm: Vm): Vm {
   const { dataPlaces: before, revision } = vm;
   if (before === undefined) return vm;
@@ -64,8 +75,8 @@ export function withReportedPlaces(state: ClusterState, vm: Vm): Vm {
   return withHome(state, { ...vm, dataPlaces: all.length > 2 * PLACES_MAX ? [...now, UNKNOWN_PLACE] : all });
 }
 
-/** Tells of data that the guest no longer gets. */
-export function tellDroppedPlaces(tx: Transaction, before: Vm, { name, dataPlaces }: Vm): void {
+/** Adds a warning event about data on the host that the guest's new build no longer uses. */
+export function warnDroppedPlaces(tx: Transaction, before: Vm, { name, dataPlaces }: Vm): void {
   if (dataPlaces === undefined) return;
   const dropped = unsavedPlaces(before).filter(
     (old) => isOnDisk(old) && !dataPlaces.some((one) => isSamePlace(one, old)),
@@ -75,7 +86,7 @@ export function tellDroppedPlaces(tx: Transaction, before: Vm, { name, dataPlace
   tx.event(aboutVm(name), 'DataUnused', message, 'warning');
 }
 
-/** Gives the existing VMs their lists, in the entry that raises the command format. */
+/** Fills in `dataPlaces` for the existing VMs, in the entry that raises the command format. */
 export function introducePlaces(tx: Transaction): void {
   for (const vm of [...tx.state.vms()]) {
     // During an update, the count of disks may be that of another spec.

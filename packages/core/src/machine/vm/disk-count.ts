@@ -1,4 +1,7 @@
-/** How `apply` judges a VM without `dataPlaces`, before command format 8. Only a count of its disks is known then. */
+/**
+ * Estimates whether a VM has disks that n3x does not manage, from the count of its disks. `apply` needs this before
+ * command format 8, when VMs have no `dataPlaces`.
+ */
 import { buildGeneration, type Vm, vmVolumes } from '../../model/vm/vm.ts';
 
 /** Whether the user's own Nix code may have given the VM disks that n3x does not manage. */

@@ -8,7 +8,7 @@ import { NO_ROOM } from '../../model/placement/reservation.ts';
 import { isFenced, type Vm, type VmPhase, type VmStatus } from '../../model/vm/vm.ts';
 import { VOLUMES_DIFFER, volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
 
-const AWAY: Readonly<Record<RestartCause | 'restart', string>> = {
+const RESTART_CAUSE_TEXT: Readonly<Record<RestartCause | 'restart', string>> = {
   restart: 'is restarting n3xd',
   shutdown: 'is shutting down',
   switch: 'is activating another system',
@@ -20,12 +20,12 @@ const AWAY: Readonly<Record<RestartCause | 'restart', string>> = {
  * does not change for that, so nothing has to be undone when the host is back.
  */
 export function effectiveStatus(vm: Vm, host: Host | undefined): VmStatus {
-  if (vm.assignment === null || host?.reachable === true) return held(vm);
+  if (vm.assignment === null || host?.reachable === true) return correctedStatus(vm);
   const who = host === undefined ? `host ${vm.assignment.hostId}` : `host ${host.name}`;
   const { restarting } = host ?? {};
   if (restarting !== undefined && host?.membership !== 'lost') {
     const until = `, and is restarted elsewhere ${Math.ceil(restarting.waitMs / 1000)} s after the restart began`;
-    const message = `${who} ${AWAY[restarting.cause ?? 'restart']}: the VM may keep running there${isFenced(vm.spec) ? until : ''}; last seen ${vm.status.phase}`;
+    const message = `${who} ${RESTART_CAUSE_TEXT[restarting.cause ?? 'restart']}: the VM may keep running there${isFenced(vm.spec) ? until : ''}; last seen ${vm.status.phase}`;
     return { ...vm.status, phase: 'lost', reason: 'HostRestarting', message, sinceMs: restarting.sinceMs };
   }
   const how =
@@ -47,8 +47,11 @@ export function effectiveStatus(vm: Vm, host: Host | undefined): VmStatus {
   };
 }
 
-/** For a VM that is held for its volumes or for a quota, that is the reason to show, whatever its host reports. */
-function held(vm: Vm): VmStatus {
+/**
+ * Returns the reported status, corrected for what only the cluster knows. If the VM is blocked by its volumes or by a
+ * quota, that is the reason to show, whatever its host reports.
+ */
+function correctedStatus(vm: Vm): VmStatus {
   const { status, overQuota } = vm;
   const differs = volumesDifferProblem(vm);
   if (differs !== undefined) return { ...status, reason: VOLUMES_DIFFER, message: differs.slice(0, 1024) };
@@ -60,7 +63,10 @@ function held(vm: Vm): VmStatus {
   return withDroppedDevices(vm);
 }
 
-/** A VM looks healthy after the rollback of a failed update, although it lacks the devices that the update added. */
+/**
+ * Returns the status, with a note if the rollback of a failed update has dropped the devices that the update added. The
+ * VM would otherwise look healthy.
+ */
 function withDroppedDevices({ name, spec, status, revision, revisions, memberOf }: Vm): VmStatus {
   const failed = revision?.restores === undefined ? undefined : revisions?.at(-1);
   if (failed?.outcome !== 'failed' || status.phase !== 'running' || status.reason !== '') return status;

@@ -17,15 +17,15 @@ import { graceSecondsOf } from './grace.ts';
 import { removeVm } from './vm.ts';
 
 /**
- * Whether the fencing watchdog freezes the VM. Otherwise it kills it. An n3xd before format 6 would never thaw a guest, and
- * one before format 7 would close the mirrors of a frozen one.
+ * Whether the fencing watchdog freezes the VM rather than killing it. An n3xd before format 6 would never thaw a guest,
+ * and one before format 7 would close the mirrors of a frozen guest.
  */
 export function freezes(state: ClusterState, vm: Vm): boolean {
   const format = vmVolumes(vm).some(({ mirror }) => mirror !== undefined) ? 7 : 6;
   return isWatched(vm) && inForce(state, format);
 }
 
-/** What a VM that should run does without its host. */
+/** Describes what a VM that should run waits for after losing its host. */
 function waitText(state: ClusterState, vm: Vm, from: string): string {
   const mayLoseWrites =
     vm.spec.maxLossSeconds !== undefined && vmVolumes(vm).some(({ mirror }) => mirror === undefined);
@@ -34,7 +34,7 @@ function waitText(state: ClusterState, vm: Vm, from: string): string {
 }
 
 /** Takes a VM off a host where it no longer runs. */
-function takeOff(tx: Transaction, vm: Vm, from: string, isPlanned: boolean): void {
+function unassignLostVm(tx: Transaction, vm: Vm, from: string, isPlanned: boolean): void {
   const about = { kind: 'vm', name: vm.name } as const;
   if (vm.deleting) {
     removeVm(tx, vm);
@@ -64,7 +64,10 @@ function takeOff(tx: Transaction, vm: Vm, from: string, isPlanned: boolean): voi
   tx.event(about, 'FailedOver', message, isPlanned ? 'info' : 'warning');
 }
 
-/** Whether a VM keeps its place on a host that was shut down in order, because its newest data is there. */
+/**
+ * Whether a VM stays assigned to a host that was shut down cleanly, and waits for it to boot, because its newest data
+ * is there.
+ */
 export function awaitsBoot(vm: Vm, { guestsOff, reachable, drain, membership }: Host): boolean {
   if (membership === 'leaving' || membership === 'lost') return false;
   if (guestsOff !== true || reachable || drain?.mode === 'evacuate') return false;
@@ -95,7 +98,7 @@ export function applyVmFailover(tx: Transaction, command: VmCommand<'vmFailover'
   if (command.graceSeconds !== undefined && command.graceSeconds < graceSecondsOf(tx.state, vm, host ?? {})) {
     return no(ERROR_CODES.conflict, `VM ${name} has a longer grace period now, and may still be running`, { name });
   }
-  takeOff(tx, vm, hostName(host, hostId), host?.guestsOff === true);
+  unassignLostVm(tx, vm, hostName(host, hostId), host?.guestsOff === true);
   return done();
 }
 

@@ -1,4 +1,4 @@
-/** `vm stop --force` and `vm reset`: the host kills the present process, without a shutdown. */
+/** Applies `vm stop --force` and `vm reset`, for which the host kills the current process without a shutdown. */
 import type { Vm } from '../../model/vm/vm.ts';
 import { aboutVm } from '../about.ts';
 import type { Transaction } from '../state/transaction.ts';

@@ -1,6 +1,7 @@
 /**
- * `--host-loss-grace`: no other host starts a VM for that long after its host's lease. So it keeps running meanwhile. Its
- * host counts the time short and the leader long, as they do with the lease.
+ * Computes the grace period of `--host-loss-grace`. For that long after its host's lease has ended, no other host
+ * starts the VM, so it may keep running. To allow for clock error, as with the lease, the host shortens the period and
+ * the leader lengthens it.
  */
 import type { Host } from '../../model/host/host.ts';
 import { leaseTimingOf } from '../../model/host/lease-timing.ts';
@@ -25,14 +26,17 @@ export function graceMsOnHost(state: ClusterState, { spec }: Vm): number {
   return Math.floor(((spec.hostLossGraceSeconds ?? 0) * 1000 * (1 - clockError)) / (1 + clockError));
 }
 
-/** What a VM must remember when it gets `spec`. Its host may be cut off, and never learn of a shorter grace. */
+/**
+ * Returns the `formerGraceSeconds` to store if `spec` shortens the VM's grace period. Its host may be cut off and never
+ * learn of the change, so the longer period must still count.
+ */
 export function formerGrace(state: ClusterState, vm: Vm, spec: VmSpec): Pick<Vm, 'formerGraceSeconds'> {
   const seconds = Math.max(vm.spec.hostLossGraceSeconds ?? 0, vm.formerGraceSeconds ?? 0);
   const isShorter = vm.assignment !== null && (spec.hostLossGraceSeconds ?? 0) < seconds;
   return isShorter && inForce(state, 6) ? { formerGraceSeconds: seconds } : {};
 }
 
-/** The VM without that memory, once no process is left that may have the former grace. */
+/** Clears `formerGraceSeconds`. Call this once no process is left that may have the former grace period. */
 export function withoutFormerGrace({ formerGraceSeconds: _, ...vm }: Vm): Vm {
   return vm;
 }

@@ -4,7 +4,10 @@ import type { Vm, VmSpec } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 
-/** An image or an existing volume may have booted as another machine. So a VM with such a first disk counts as a clone. */
+/**
+ * Marks a new cloud-init VM as a clone if its first disk comes from an image or an existing volume, because that disk
+ * may have booted as another machine.
+ */
 export function firstIdentity(state: ClusterState, { source }: VmSpec): Pick<Vm, 'identity'> | undefined {
   if (source.kind !== 'inline' || source.boot?.cloudInit !== true || !inForce(state, 7)) return undefined;
   const disk = source.volumes.find((one) => !isMachineVolume(one));

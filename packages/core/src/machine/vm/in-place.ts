@@ -1,4 +1,6 @@
-/** The parts of a spec that an update cannot change: how the VM boots, its volumes and its failover. */
+/**
+ * Refuses changes to the parts of a spec that an update cannot change: how the VM boots, its volumes and its failover.
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import { bootChangeProblem } from '../../model/vm/boot-rules.ts';
@@ -29,7 +31,7 @@ export function inPlaceRefusal(
   isRollback = false,
 ): Verdict | undefined {
   const isSet = state.table('vmset').get(vm.name) !== undefined;
-  // The volumes of a set's VMs do not change one by one.
+  // For a set, replaces the advice, because the volumes of its VMs cannot be changed one by one.
   const ofDisks = (problem: string | undefined) =>
     isSet && problem !== undefined
       ? `the disks of the set ${vm.name} cannot change: ${setAdvice(vm.name, vm.spec, spec, '...')}`
@@ -42,7 +44,9 @@ export function inPlaceRefusal(
   return problem === undefined ? undefined : no(ERROR_CODES.refused, problem, { name: vm.name });
 }
 
-/** The way to a set with `spec`. It must agree with what `volume attach` lets the VM of a set take. */
+/**
+ * Returns advice on how to get a set with `spec`. It must agree with what `volume attach` accepts for a VM of a set.
+ */
 function setAdvice(set: string, before: VmSpec, spec: VmSpec, flags: string): string {
   const pairs = volumeSpecs(spec).flatMap((next) =>
     volumeSpecs(before).flatMap((old) => (old.name === next.name ? { old, next } : [])),
@@ -65,7 +69,10 @@ function bootProblem({ name, spec: before }: Existing, spec: VmSpec): string | u
   return bootChangeProblem(name, before.source, spec.source);
 }
 
-/** An update neither adds nor removes a volume, and leaves each in its pool. */
+/**
+ * Why the new spec's list of volumes is not allowed. An update may neither add nor remove a volume, nor change its
+ * pool.
+ */
 function volumeListProblem(state: ClusterState, vm: Existing, spec: VmSpec, isRollback: boolean): string | undefined {
   const { name, spec: before } = vm;
   // A spec may catch up with a volume that has moved, and an earlier spec may still have its earlier pool.
@@ -82,7 +89,10 @@ function volumeListProblem(state: ClusterState, vm: Existing, spec: VmSpec, isRo
   );
 }
 
-/** The first volume that `next` adds, leaves out or puts into another pool, with the commands for that. */
+/**
+ * Describes the first volume that `next` adds, leaves out, replaces or puts into another pool, and the commands that
+ * would do that.
+ */
 function listChangeProblem({ name, spec, volumes = [] }: Existing, next: readonly Volume[]): string | undefined {
   const added = next.find((one) => !volumeSpecs(spec).some((old) => old.name === one.name));
   if (added !== undefined)
@@ -191,7 +201,7 @@ function sizeProblem(state: ClusterState, { name, volumes }: Existing, change: V
   return `volume ${volume.name} of ${name} has ${formatSizeMib(actual.sizeMib)}: ${wayOut}`;
 }
 
-/** The way to a volume with the settings of `volume`, beside the present one. */
+/** Returns advice on how to add a second volume with the settings of `volume`, and copy the data there. */
 function copyAdvice(vm: string, { from: _from, image: _image, ...volume }: Volume): string {
   const name = `${volume.name.slice(0, 12)}-new`;
   const copy = { ...volume, name, ...(volume.mountPoint && { mountPoint: `/mnt/${name}` }) };

@@ -181,7 +181,7 @@ export function checkVms(state: ClusterState, found: string[]): void {
   checkIndexes(state, found);
 }
 
-/** Checks that the target counts the room reserved for a move that has just begun. */
+/** Checks that the index of the target includes the capacity reserved for a move that has just begun. */
 function checkReservedRoom(state: ClusterState, vm: Vm, targetId: number, found: string[]): void {
   const counted = new Occupancy('host');
   for (const other of [...state.vmsOnHost(targetId), ...state.vmsMovingTo(targetId)]) counted.add(other);
@@ -227,7 +227,7 @@ export function checkVmStep(state: ClusterState, changes: readonly ObjectChange[
     if (before?.kind === 'vm') checkReservation(state, before, object, found);
     const move = moveOf(object);
     if (move?.index === index) checkMove(state, object, found);
-    // A parked VM only leaves the host that it gets.
+    // A parked VM is assigned to a host only so that it can move away from there, so that host is not checked.
     const isAssigned = assignedAt(object) === index && move?.wasParked === undefined;
     const host = state.host(isAssigned ? object.assignment?.hostId : move?.index === index ? move.targetId : 0);
     const former = before?.kind === 'vm' && before.takenFrom?.epoch === object.assignment?.epoch ? before : undefined;
@@ -235,7 +235,10 @@ export function checkVmStep(state: ClusterState, changes: readonly ObjectChange[
   }
 }
 
-/** Checks that a VM with a process holds its room, and that a VM has got its room back only where there was some. */
+/**
+ * Checks that a VM with a process has its vCPUs and memory reserved, and that a released VM got them back only on a
+ * host with enough capacity.
+ */
 function checkReservation(state: ClusterState, before: Vm, vm: Vm, found: string[]): void {
   const host = state.host(vm.assignment?.hostId);
   if (host === undefined) return;
@@ -248,7 +251,10 @@ function checkReservation(state: ClusterState, before: Vm, vm: Vm, found: string
     found.push(`${vm.name} has got room on ${host.name}, which then uses ${load.vcpu} vcpu and ${load.memoryMib} MiB`);
 }
 
-/** Checks `host` right after a VM was assigned to it, or room was reserved for one. A VM that returns may bring back its `formerLoad`. */
+/**
+ * Checks `host` right after a VM was assigned to it, or began to move to it. If the VM returns after a failover, the
+ * load may exceed the capacity up to `formerLoad`.
+ */
 function checkArrival(
   state: ClusterState,
   vm: Vm,

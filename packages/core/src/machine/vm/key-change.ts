@@ -1,4 +1,4 @@
-/** Remembers the keys that an image-based VM has lost, because any copy of its disk may bring them back. */
+/** Records the ssh keys that were removed from an image-based VM, because any copy of its disk may bring them back. */
 
 import { REMOVED_KEYS_MAX } from '../../model/user/ssh-key.ts';
 import { haveSameKeys, keysOf, keysWithout } from '../../model/vm/guest-keys.ts';
@@ -6,7 +6,7 @@ import { bootOf, type Vm, type VmSpec } from '../../model/vm/vm.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 
-/** The record for a VM that gets `spec` with its next generation. Empty if its keys stay. */
+/** Returns the `keyChange` for a VM that gets `spec` with its next generation. Empty if its ssh keys stay the same. */
 export function keyChangeTo(state: ClusterState, vm: Vm, spec: VmSpec): Pick<Vm, 'keyChange'> {
   if (!inForce(state, 7) || bootOf(spec.source) === undefined || haveSameKeys(vm.spec, spec)) return {};
   const former = [...(vm.keyChange?.removed ?? []), ...keysOf(vm.spec)];

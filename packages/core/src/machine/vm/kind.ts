@@ -1,4 +1,4 @@
-/** VMs: requests of users, placement and moves. */
+/** Registers the commands, rules and invariants of VMs: requests of users, placement and moves. */
 
 import { applyVmProtect } from '../deletion/protect.ts';
 import { kind } from '../kind.ts';
@@ -23,7 +23,6 @@ import { applyVmRemoved, applyVmReport } from './report.ts';
 import { applyVmRollback } from './update.ts';
 import { applyVmCreate, applyVmDelete } from './vm.ts';
 
-/** VMs: requests of users, placement and moves. */
 export const VM = kind({
   commands: [...VM_COMMANDS, ...PLACEMENT_COMMANDS, ...MOVE_COMMANDS],
   rules: {

@@ -8,7 +8,7 @@ import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 import { interfacesOf } from './reallocation.ts';
 
-/** The MACs of the spec that other VMs have. Few specs choose one, so there is no index. */
+/** Returns the MACs in the spec that other VMs already have. Few specs choose a MAC, so there is no index. */
 export function takenMacs(state: ClusterState, name: string, spec: VmSpec): { mac: string; vm: string }[] {
   const wanted = chosenMacs(spec.source);
   if (wanted.length === 0) return [];
@@ -19,7 +19,10 @@ export function takenMacs(state: ClusterState, name: string, spec: VmSpec): { ma
   });
 }
 
-/** Refuses a MAC that another VM has. A VM keeps its own, even if a flake has named the same since. */
+/**
+ * Refuses a MAC that another VM has. A VM may keep its current MAC, even if another VM's flake has named the same one
+ * since.
+ */
 export function macRefusal(state: ClusterState, name: string, spec: VmSpec): Verdict | undefined {
   const own = state.vm(name)?.allocation.macs ?? [];
   const taken = takenMacs(state, name, spec)
@@ -31,7 +34,10 @@ export function macRefusal(state: ClusterState, name: string, spec: VmSpec): Ver
   return no(ERROR_CODES.conflict, message, { name, mac: taken.mac });
 }
 
-/** Whether an interface that stays on its network gets another chosen MAC. Before command format 7, none may move either. */
+/**
+ * Whether an interface that stays on its network gets a different chosen MAC. Before command format 7, moving such an
+ * interface to another position counts too.
+ */
 function changesMac(state: ClusterState, before: VmSpec, after: VmSpec): boolean {
   const old = interfacesOf(before);
   const next = interfacesOf(after);
@@ -46,7 +52,10 @@ function changesMac(state: ClusterState, before: VmSpec, after: VmSpec): boolean
   return onNetworks(old).join() !== onNetworks(next).join();
 }
 
-/** The filter of a network follows a new MAC at once, and would cut off a guest that still has the old one. */
+/**
+ * Refuses to change the MAC of a running VM on a network. The network's filter would switch to the new MAC at once, and
+ * cut off the guest, which still has the old one.
+ */
 export function macChangeRefusal(
   state: ClusterState,
   { name, spec: before, power, assignment }: Vm,

@@ -1,4 +1,6 @@
-/** What clones and renames share: a VM gets a name that must be free, and the user gets notes. */
+/**
+ * Checks shared by clones and renames: the source VM must exist, and the new name must be free and in the same project.
+ */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Vm } from '../../model/vm/vm.ts';
@@ -13,7 +15,7 @@ export interface NamedDraft {
   readonly notes: readonly string[];
 }
 
-/** The VM `name`, or why `to` cannot be its new name or the name of its clone. */
+/** Returns the VM `name`, or a refusal if `to` cannot be its new name or the name of its clone. */
 export function sourceFor(state: ClusterState, name: string, to: string): Vm | Verdict {
   const vm = state.vm(name);
   if (vm === undefined) return unknownVm(name);

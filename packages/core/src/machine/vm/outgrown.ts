@@ -10,10 +10,11 @@ import type { Transaction } from '../state/transaction.ts';
 import { lastReady } from './revisions.ts';
 
 /**
- * Which resources a host lacks when a VM on it grows from `before` to `after`, as text; undefined when there is room.
+ * Describes the resources that a host lacks when a VM on it grows from `before` to `after`; undefined when it has
+ * enough.
  */
 export function lackOfRoom(state: ClusterState, host: Host, before: Vm, after: Vm): string | undefined {
-  // It asks for its room with the new size.
+  // A released VM reserves nothing now, and is checked with its new size when it needs its reservation again.
   if (after.room === 'released') return undefined;
   const had = vmResources(before);
   const needs = vmResources(after);
@@ -30,7 +31,7 @@ export function lackOfRoom(state: ClusterState, host: Host, before: Vm, after: V
   return lacks.length === 0 ? undefined : `its build needs ${lacks.join('; ')}`;
 }
 
-/** Whether its host has never started it, as far as its status shows. */
+/** Whether the VM's host has never started it, as far as its status shows. */
 export function isUnstarted({ status }: Vm): boolean {
   return status.pid === undefined && status.bootedRunner === undefined;
 }
@@ -42,11 +43,11 @@ export function canGoBack({ revision, revisions }: Vm): boolean {
 
 /**
  * Stores `next`, which needs more than its host has. The host removes what it has built, and the VM waits for a host
- * with enough room. A VM that is running or has data on the host stays there.
+ * with enough capacity. A VM that is running or has data on the host stays there.
  */
 export function storeOutgrown(tx: Transaction, next: Vm, host: Host, lack: string): Vm {
   const about = { kind: 'vm', name: next.name } as const;
-  // The places are still those of the builds before, with which a stopped VM may have run.
+  // `dataPlaces` still describes the earlier builds, with which a stopped VM may have run and written data.
   const hadData = next.dataPlaces !== undefined && isHostBound(next);
   const isNew = isUnstarted(next) && next.status.startedAgain === undefined && !hadData;
   if (!isNew && (next.status.pid !== undefined || !mayLoseData(next))) {

@@ -7,7 +7,7 @@ import type { VmCommand } from './commands.ts';
 
 /**
  * `vmPortsInUse`. The VM gets other ports, and a new build that forwards them. No user asked for this, so its revision
- * stays the same. Void if the VM is running by now, or is moving to another host.
+ * stays the same. Ignored if the VM is running by now, or is moving to another host.
  */
 export function applyVmPortsInUse(tx: Transaction, command: VmCommand<'vmPortsInUse'>): Verdict {
   const { hostId, name, uid, epoch } = command;

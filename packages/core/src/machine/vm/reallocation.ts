@@ -1,4 +1,4 @@
-/** The ports, MACs and addresses of a VM whose spec changes. */
+/** Reallocates the ports, MACs and addresses of a VM whose spec changes. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import {
   type InterfacePairs,
@@ -16,7 +16,7 @@ import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 import { reallocate } from './allocation.ts';
 
-/** The interfaces of a described guest, or the networks of a user's own flake. */
+/** The interfaces of an inline spec, or the networks of a user's own flake. */
 export function interfacesOf({ source }: VmSpec): readonly PairedInterface[] {
   return source.kind === 'inline' ? source.interfaces : (source.networks ?? []);
 }
@@ -30,7 +30,7 @@ function outdatesBuilds(before: Vm, after: Vm, pairs: InterfacePairs): boolean {
   return before.portsGeneration !== undefined && !same(before.allocation.macs, after.allocation.macs);
 }
 
-/** The past builds. Those with the interfaces of `before` remember its MACs and addresses. */
+/** Returns the past builds, with the MACs and addresses of `before` recorded in those that had the same interfaces. */
 function withOldAllocation(before: Vm, revisions: Vm['revisions']): Pick<Vm, 'revisions'> {
   const { macs, addresses } = before.allocation;
   const allocation = { macs, ...(addresses && { addresses }) };
@@ -41,7 +41,10 @@ function withOldAllocation(before: Vm, revisions: Vm['revisions']): Pick<Vm, 're
     : { revisions: revisions.map((past) => (hadIt(past) ? { ...past, allocation } : past)) };
 }
 
-/** `changed` is the VM with its new spec, and `restores` the build that it rolls back to. Changes nothing. */
+/**
+ * Returns the VM with the allocation for its new spec, or a refusal, and stores nothing. `changed` is the VM with its
+ * new spec, and `restores` the build that it rolls back to.
+ */
 export function withNewAllocation(
   state: ClusterState,
   before: Vm,

@@ -1,6 +1,7 @@
 /**
- * Renames. One entry changes the name everywhere in the state. The VM keeps its uid, its host and its epoch. Volumes and
- * snapshots are stored by their own ids, so no data moves. The host removes the old name before it starts the new one.
+ * Renames VMs. One entry changes the name everywhere in the state. The VM keeps its uid, its host and its epoch.
+ * Volumes and snapshots are stored by their own ids, so no data moves. The host removes the old name before it starts
+ * the new one.
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
@@ -12,7 +13,7 @@ import { isPending } from '../../model/snapshot/snapshot.ts';
 import { withNamedGuest } from '../../model/vm/flake-attribute.ts';
 import { bootOf, type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { localName } from '../../model/vm/vm-name.ts';
-import { isInside } from '../../model/volume/data-place.ts';
+import { isInVmDirectory } from '../../model/volume/data-place.ts';
 import { dataPlaceText, placeAdvice, volumeObstacle } from '../../model/volume/data-place-text.ts';
 import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
 import { unsavedPlaces } from '../../model/volume/vm-data.ts';
@@ -31,13 +32,15 @@ import { type NamedDraft, sourceFor } from './new-name.ts';
 
 type Rename = VmCommand<'vmRename'>;
 
-/** Why the VM needs its present directory, which has its name. */
+/** Why the VM cannot give up its directory on the host, which is named after it; undefined when it can. */
 function directoryProblem(vm: Vm): string | undefined {
   const places = vm.spec.disposable === true ? [] : (vm.dataPlaces ?? []);
   const fixed = places.find(({ fullPath }) => fullPath !== undefined);
   if (fixed !== undefined)
     return `its configuration names ${fixed.fullPath}. Write ${fixed.path} there instead, and rebuild it`;
-  const left = unsavedPlaces(vm).find((one) => places.includes(one) && (isInside(one) || one.type === 'unknown'));
+  const left = unsavedPlaces(vm).find(
+    (one) => places.includes(one) && (isInVmDirectory(one) || one.type === 'unknown'),
+  );
   if (left === undefined) return undefined;
   const isStuck = left.type !== 'unknown' && volumeObstacle(left, places) !== undefined;
   const wayOut = isStuck ? 'move that out of the directory first' : placeAdvice(vm, left);
@@ -59,7 +62,7 @@ function lastingProblem(vm: Vm): string | undefined {
     : 'a module may keep data in its directory. Copy that to a volume from `n3xctl volume create`, and remove the disk or share from the module';
 }
 
-/** Work that knows the VM by its present name. */
+/** Why the VM cannot be renamed right now, mostly because work in progress knows it by its current name. */
 function busyProblem(state: ClusterState, vm: Vm, to: string): string | undefined {
   const { name, uid, assignment } = vm;
   const host = state.host(assignment?.hostId);
@@ -96,8 +99,11 @@ function renamedNetworks(state: ClusterState, { name, allocation }: Vm, to: stri
   });
 }
 
-/** Texts of users that have the name, and that n3x cannot change. */
-function textsNaming(state: ClusterState, vm: Vm, to: string): string[] {
+/**
+ * Returns a note for each user-written configuration that names the VM and that n3x cannot change: policies, templates
+ * of sets and files of collections.
+ */
+function manualChangeNotes(state: ClusterState, vm: Vm, to: string): string[] {
   const changed = [vm, ...renamedNetworks(state, vm, to), ...renamedSuccessors(state, vm, to)];
   const collections = changed.flatMap(({ collection }) => collection?.name ?? []);
   return [
@@ -122,9 +128,9 @@ function draftRename(state: ClusterState, command: Rename): (NamedDraft & { read
     no(ERROR_CODES.refused, `VM ${name} cannot be renamed: ${why}`, { name, ...details });
   const problem = lastingProblem(before) ?? busyProblem(state, before, to) ?? renameCycle(state, before, to);
   if (problem !== undefined) return refuse(problem);
-  const texts = textsNaming(state, before, to);
+  const texts = manualChangeNotes(state, before, to);
   if (texts.length > 0 && force !== true) return refuse(`${texts.join('; ')}. Then add --force`, { needsForce: true });
-  // Its host builds it again, and ends a frozen process.
+  // Without these fields, the host builds the VM again and ends any frozen process.
   const { adoptedAt: _adopted, takenFrom: _taken, ...rest } = before;
   const generation = before.generation + 1;
   const vm: Vm = { ...rest, spec: withNamedGuest(before), name: to, generation, renamed: { from: name, generation } };

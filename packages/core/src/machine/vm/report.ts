@@ -25,10 +25,10 @@ import { forgetDetached, updateMountPoints } from '../volume/renamed.ts';
 import { withoutOldDiskCount } from '../volume/volumes.ts';
 import { withoutColdBuild } from './cold-build.ts';
 import type { VmCommand, VmReport } from './commands.ts';
-import { tellDroppedPlaces, withReportedPlaces } from './data-places.ts';
+import { warnDroppedPlaces, withReportedPlaces } from './data-places.ts';
 import { withoutFormerGrace } from './grace.ts';
 import { canGoBack, lackOfRoom, storeOutgrown } from './outgrown.ts';
-import { hasOwnWords } from './own-words.ts';
+import { hasComposedMessage } from './own-words.ts';
 import { applyTrialResult } from './update.ts';
 import { deleteVm, removeVm } from './vm.ts';
 import { asRecorded, withoutUsedLookup } from './vouching.ts';
@@ -59,7 +59,7 @@ function fallbackEvents(tx: Transaction, vm: Vm, { io }: VmStatus): void {
   }
 }
 
-/** Says once for each process which of its predecessors were not ready. */
+/** Adds an event, once per process, if the VM started although some of its predecessors were not ready. */
 function startOrderEvent(tx: Transaction, { name, status: before }: Vm, { skipped, pid }: VmStatus): void {
   if (skipped === undefined || (before.skipped !== undefined && before.pid === pid)) return;
   const severity = skipped.some(({ why }) => why === 'late' || why === 'failing') ? 'warning' : 'info';
@@ -114,7 +114,7 @@ function mergedStatus(tx: Transaction, vm: Vm, hostId: number, report: VmReport)
   return status;
 }
 
-/** The VM with a new status, and with the other fields that follow from it. */
+/** Returns the VM with a new status, and with the other fields that follow from it. */
 function withStatus(vm: Vm, status: VmStatus): Vm {
   const { stateVersion, machineType } = status.built ?? {};
   const kept = {
@@ -127,7 +127,10 @@ function withStatus(vm: Vm, status: VmStatus): Vm {
   return withoutColdBuild(withoutUsedLookup({ ...base, status, ...kept }));
 }
 
-/** A VM that gets a new directory, as in a failover or a rename, loses a runner that n3x did not build. */
+/**
+ * Warns when a VM loses a runner that n3x did not build. That happens when it gets a new directory, as in a failover or
+ * a rename.
+ */
 function revertedRunnerEvent(tx: Transaction, vm: Vm, status: VmStatus): void {
   const { foreignRunner, currentRunner } = vm.status;
   if (foreignRunner === undefined || status.foreignRunner !== undefined || vm.deleting) return;
@@ -153,23 +156,26 @@ function statusEvents(tx: Transaction, vm: Vm, status: VmStatus, stored: Vm): vo
   if (status.phase !== vm.status.phase || halted || hasStalled || hasLostLease(tx, vm, status)) phaseEvent(tx, stored);
 }
 
-/** Whether the VM has this status already. A message that `apply` has composed might match on some hosts only. */
+/**
+ * Whether the VM has this status already. From command format 7 on, a status whose message `apply` has composed does
+ * not count as repeated, because that message might match on some hosts only.
+ */
 function isRepeated(tx: Transaction, vm: Vm, status: VmStatus): boolean {
   const keepsMessage = isLeaving(vm) && !vm.deleting;
-  return same(vm.status, status) && (keepsMessage || !hasOwnWords(vm.status) || !inForce(tx.state, 7));
+  return same(vm.status, status) && (keepsMessage || !hasComposedMessage(vm.status) || !inForce(tx.state, 7));
 }
 
-/** Applies one report; false when it is void or contains nothing new. */
+/** Applies one report; false when it is outdated, invalid or contains nothing new. */
 function applyReport(tx: Transaction, hostId: number, report: VmReport): boolean {
   const vm = tx.state.vm(report.name);
   if (vm === undefined || !isCurrent(vm, hostId, report) || NOT_REPORTED.has(report.status.phase)) return false;
   const gate = vm.deleting ? undefined : report.gate;
   const status = mergedStatus(tx, vm, hostId, report);
   if (isRepeated(tx, vm, status)) return gate !== undefined && judgeBuild(tx, vm, gate);
-  const grown = heldToQuota(tx, vm, withStatus(vm, status));
+  const grown = enforceQuota(tx, vm, withStatus(vm, status));
   const host = inForce(tx.state, 3) && !isLeaving(vm) && !vm.deleting ? tx.state.host(hostId) : undefined;
   const lack = host === undefined ? undefined : lackOfRoom(tx.state, host, vm, grown);
-  // The previous build still fits and keeps running.
+  // Fails the update instead, because the previous build still fits and keeps running.
   if (lack !== undefined && canGoBack(vm))
     return judgeBuild(tx, vm, { generation: vm.revision?.generation ?? 1, outcome: 'failed', message: lack });
   const stored = host === undefined || lack === undefined ? tx.put(grown) : storeOutgrown(tx, grown, host, lack);
@@ -178,7 +184,7 @@ function applyReport(tx: Transaction, hostId: number, report: VmReport): boolean
   return true;
 }
 
-/** Follows a report that may have changed the places of a VM. */
+/** Updates a VM's `dataPlaces` and `home` after a report, and abandons a move if new data binds the VM to its host. */
 function settlePlaces(tx: Transaction, name: string): void {
   const reported = tx.state.vm(name);
   // A VM that leaves does not start its new build here.
@@ -186,7 +192,7 @@ function settlePlaces(tx: Transaction, name: string): void {
   const vm = updateMountPoints(tx, forgetDetached(tx, reported));
   const next = withReportedPlaces(tx.state, vm);
   if (same(next.dataPlaces, vm.dataPlaces) && same(next.home, vm.home)) return;
-  tellDroppedPlaces(tx, vm, next);
+  warnDroppedPlaces(tx, vm, next);
   const listed = tx.put(next);
   // The move was planned without these places.
   const bound = moveOf(listed) && boundText(listed);
@@ -198,7 +204,7 @@ function settlePlaces(tx: Transaction, name: string): void {
  * Enforces the quotas of the project. A VM whose build turned out too large is stopped. It counts with its requested
  * size until it is started again with enough quota.
  */
-function heldToQuota(tx: Transaction, vm: Vm, next: Vm): Vm {
+function enforceQuota(tx: Transaction, vm: Vm, next: Vm): Vm {
   if (same(vm.status.evaluated, next.status.evaluated) && vm.revision?.isCold === next.revision?.isCold) return next;
   const { overQuota: before, ...free } = next;
   const found = growthExcesses(tx.state, vm, free);

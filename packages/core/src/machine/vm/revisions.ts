@@ -1,4 +1,4 @@
-/** The builds of a VM: the next one, and what is kept of past ones. */
+/** Records the builds ("revisions") of a VM: starts the next one for a new spec, and keeps the history of past ones. */
 
 import { REVISIONS_MAX } from '../../model/vm/revision.ts';
 import { buildGeneration, type PastRevision, type Vm, type VmSpec, vmResources } from '../../model/vm/vm.ts';
@@ -13,7 +13,7 @@ import { haveOtherVolumes, rolledBackSpec } from './rollback.ts';
 import { needsBuild, needsRestart } from './spec-changes.ts';
 import { agentOf } from './vouching.ts';
 
-/** Whether the first build of a VM, which has no revision record, has proved itself as far as n3x knows. */
+/** Whether the first build of a VM, which has no revision record, has been ready as far as n3x knows. */
 function firstWasReady({ phase, currentRunner }: Vm['status']): boolean {
   if (phase === 'running' || phase === 'unhealthy' || phase === 'stopping') return true;
   return phase === 'stopped' && currentRunner !== undefined;
@@ -26,7 +26,7 @@ function builtOf(vm: Vm): Pick<PastRevision, 'built'> {
   return built === undefined ? {} : { built };
 }
 
-/** The record to keep of the current build when another one replaces it. */
+/** Returns the history record for the current build, when another build replaces it. */
 export function asPast(vm: Vm, failure?: string): PastRevision {
   const { revision, status } = vm;
   const template = vm.memberOf === undefined ? {} : { template: vm.memberOf.template };
@@ -62,8 +62,11 @@ export function asPast(vm: Vm, failure?: string): PastRevision {
   };
 }
 
-/** The past revisions plus one. The newest one that was ready is never dropped. */
-export function remembered(past: readonly PastRevision[], more: PastRevision): PastRevision[] {
+/**
+ * Appends a revision to the history, and drops the oldest ones beyond the limit. The newest one that was ready is never
+ * dropped.
+ */
+export function appendRevision(past: readonly PastRevision[], more: PastRevision): PastRevision[] {
   const all = [...past, more];
   const keep = lastReady(all);
   while (all.length > REVISIONS_MAX) all.splice(all[0] === keep ? 1 : 0, 1);
@@ -82,26 +85,38 @@ export interface NextBuild {
   readonly rebuild?: boolean;
   /** The past revision to restore. */
   readonly restores?: PastRevision;
-  /** Set if the spec may turn on the failover of a guest that runs: its host has confirmed the fence, or will have. */
+  /**
+   * Set if the spec may turn on failover for a running guest, because its host has confirmed the fencing watchdog, or
+   * will have by then.
+   */
   readonly isFenceConfirmed?: true;
   /** Why the current build failed, if it did. */
   readonly failure?: string;
 }
 
-/** A rollback with the VM's present values of the fields that survive it. A member has its set's values. */
+/**
+ * For a rollback, returns the change with the VM's current values in the fields that a rollback leaves alone. A member
+ * of a set keeps its set's values.
+ */
 export function withSurvivingFields({ state }: Transaction, vm: Vm, next: NextBuild): NextBuild {
   if (next.restores === undefined || vm.memberOf !== undefined) return next;
   return { ...next, spec: rolledBackSpec(state, vm, next.restores) };
 }
 
-/** The failed units of the last build that has proved itself. A status has none before command format 8. */
+/**
+ * Returns the systemd units that had failed with the last build that was ready. A status lists none before command
+ * format 8.
+ */
 function knownFailures({ revision, status }: Vm): { failedUnitsBefore?: string[] } {
   const isProven = revision === undefined || revision.state === 'ready';
   const failedUnitsBefore = isProven ? status.failedUnits : revision.failedUnitsBefore;
   return failedUnitsBefore === undefined ? {} : { failedUnitsBefore };
 }
 
-/** The VM with its new spec. The allocation is left unchanged. */
+/**
+ * Returns the VM with its new spec, and with a new pending revision if that needs a build. The allocation is left
+ * unchanged.
+ */
 export function withSpec(tx: Transaction, before: Vm, next: NextBuild): Vm {
   const { spec, rebuild, restores, failure } = next;
   const vm = { ...before, ...formerGrace(tx.state, before, spec), ...keyChangeTo(tx.state, before, spec) };
@@ -109,14 +124,15 @@ export function withSpec(tx: Transaction, before: Vm, next: NextBuild): Vm {
   if (rebuild !== true && restores === undefined && !needsBuild(vm.spec, spec)) return { ...vm, spec, generation };
   const rebuilds =
     restores === undefined ? (vm.revision?.rebuilds ?? 0) + (rebuild === true ? 1 : 0) : restores.rebuilds;
-  // The runner of that time has other disks. The host builds another one from the same sources.
+  // If the volumes have changed since, the old runner has the wrong disks. The host builds a new one from the same
+  // sources.
   const isRebuilt = restores !== undefined && haveOtherVolumes(restores.spec, spec);
   const runner = isRebuilt ? undefined : restores?.runner;
   const evaluated = isRebuilt ? undefined : restores?.evaluated;
   const built = restores?.built;
   const changed: Vm = {
     ...vm,
-    // Earlier exits and halts say nothing about the new build.
+    // `poweredGeneration` advances too, because earlier exits and halts say nothing about the new build.
     spec,
     generation,
     poweredGeneration: generation,
@@ -137,7 +153,7 @@ export function withSpec(tx: Transaction, before: Vm, next: NextBuild): Vm {
       // Without a host, no process of the old build can be running.
       ...(vm.assignment === null ? {} : { held: vmResources(vm) }),
     },
-    revisions: remembered(vm.revisions ?? [], asPast(vm, failure)),
+    revisions: appendRevision(vm.revisions ?? [], asPast(vm, failure)),
   };
   return inForce(tx.state, 8) ? withNextBuild(before, changed) : changed;
 }

@@ -1,4 +1,7 @@
-/** What a VM keeps of its present spec when it goes back to an earlier build. */
+/**
+ * Computes the spec of a VM that rolls back to an earlier build. Some fields, and the list of volumes, keep their
+ * current values.
+ */
 
 import { VM_FIELDS } from '../../model/vm/fields/table.ts';
 import type { PastRevision, Vm, VmSpec, Volume } from '../../model/vm/vm.ts';
@@ -23,7 +26,10 @@ export function haveOtherVolumes(earlier: VmSpec, present: VmSpec): boolean {
   return !same(volumeSpecs(earlier).map(identityOf), volumeSpecs(present).map(identityOf));
 }
 
-/** A volume that both specs have gets its earlier settings, unless another one has that mount point now. */
+/**
+ * Returns the earlier spec with the current list of volumes. A volume that both specs have gets its earlier settings
+ * except its size, unless another volume has that mount point now.
+ */
 function withPresentVolumes(earlier: VmSpec, present: VmSpec): VmSpec {
   const { source } = earlier;
   if (source.kind !== 'inline' || present.source.kind !== 'inline') return earlier;
@@ -36,15 +42,18 @@ function withPresentVolumes(earlier: VmSpec, present: VmSpec): VmSpec {
   return { ...earlier, source: { ...source, volumes } };
 }
 
-/** Whether a past build differs from the present one only by its list of volumes. So a rollback has nothing to take back. */
+/**
+ * Whether a past build differs from the current one only by its list of volumes, so that a rollback would have nothing
+ * to undo.
+ */
 export function differsOnlyInVolumes(state: ClusterState, { spec, revision }: Vm, past: PastRevision): boolean {
   if (!inForce(state, 7) || !haveOtherVolumes(past.spec, spec) || past.rebuilds !== revision?.rebuilds) return false;
   return !needsBuild(withPresentVolumes(past.spec, spec), spec);
 }
 
 /**
- * The spec of a single VM after a rollback. A build that {@link differsOnlyInVolumes} keeps its own list, so that the
- * rollback is refused with the verbs for volumes.
+ * Returns the spec of a single VM after a rollback. A build that {@link differsOnlyInVolumes} keeps its earlier list of
+ * volumes, so that the rollback is refused with a message that names the volume commands.
  */
 export function rolledBackSpec(state: ClusterState, vm: Vm, past: PastRevision): VmSpec {
   if (!inForce(state, 7)) return past.spec;

@@ -15,7 +15,7 @@ interface SpecChange {
   readonly change: Change;
 }
 
-/** In the order of the table of fields. */
+/** Returns the fields that differ between two specs, in the order of `VM_FIELDS`. */
 export function specChanges(before: VmSpec, after: VmSpec): SpecChange[] {
   const changed = VM_FIELDS.filter((field) => !same(field.valueIn(before), field.valueIn(after)));
   return changed.map((field) => ({ path: field.path, change: field.changeIn(after) }));
@@ -36,12 +36,12 @@ export function buildCauses(before: VmSpec, after: VmSpec): string[] {
   return fieldsWith(['build', 'system', 'start'], before, after);
 }
 
-/** Those of them that no guest can switch to in place. */
+/** The changed fields that need a new build and that no guest can switch to in place. */
 export function rebootCauses(before: VmSpec, after: VmSpec): string[] {
   return fieldsWith(['build', 'start'], before, after);
 }
 
-/** The first of such fields, in the words of their flags. */
+/** Names the first few of these fields for a message, in the words of their CLI flags. */
 export function causesText(paths: readonly string[]): string {
   return firstFew(paths.map(fieldWord), CAUSES_NAMED);
 }

@@ -13,8 +13,8 @@ import { buildCauses, changedFields, rebootCauses } from './spec-changes.ts';
 /** The command format from which changes can be pending. */
 export const PENDING_SINCE = 8;
 
-/** An update. Its spec is all that the user wants, so a pending change that it lacks is dropped. */
-export type Asked = Pick<VmCommand<'vmUpdate'>, 'spec' | 'rebuild' | 'when'>;
+/** A requested update. Its spec is complete, so a pending change that it lacks is dropped. */
+export type UpdateRequest = Pick<VmCommand<'vmUpdate'>, 'spec' | 'rebuild' | 'when'>;
 
 /** The two parts of an update. */
 export interface Split {
@@ -23,27 +23,31 @@ export interface Split {
   readonly pending?: Vm['pending'];
 }
 
+/** The fields that must match the build, and so wait for the next start together with it. */
 const SUIT_BUILD = VM_FIELDS.filter(({ suitsBuild }) => suitsBuild).map(({ path }) => path.join('.'));
 
-/** Whether its host may have a process of it. */
+/** Whether the VM's host may have a process for it. */
 export function mayRun(state: ClusterState, vm: Vm): boolean {
   return vm.assignment !== null && notStoppedRefusal(state, vm, '') !== undefined;
 }
 
-/** A VM that is stopped, or has never had a host, has no guest to leave alone. */
+/**
+ * Whether changes can wait for the next start. They cannot if the VM is stopped or has never had a host, because then
+ * no guest needs protecting from a restart.
+ */
 function canWait({ power, assignment, takenFrom, pending }: Vm): boolean {
   return power === 'running' && (assignment ?? takenFrom ?? pending) !== undefined;
 }
 
 /** Whether the change from `wanted` restarts the guest, as far as the specs tell. */
-function restarts(wanted: VmSpec, { spec, rebuild }: Asked, causes: readonly string[]): boolean {
+function restarts(wanted: VmSpec, { spec, rebuild }: UpdateRequest, causes: readonly string[]): boolean {
   if (causes.length === 0 && !rebuild) return false;
   const switches = spec.switch === true && switchObstacle(spec) === undefined;
   return !switches || rebootCauses(wanted, spec).some((field) => causes.includes(field));
 }
 
 /** The fields that wait for the next start. */
-function waitingFields(vm: Vm, asked: Asked): string[] {
+function waitingFields(vm: Vm, asked: UpdateRequest): string[] {
   const { spec, when } = asked;
   const waits = when === 'nextStart' && canWait(vm);
   if (when === 'now' || (!waits && vm.pending === undefined)) return [];
@@ -51,7 +55,7 @@ function waitingFields(vm: Vm, asked: Asked): string[] {
   const wanted = wantedSpec(vm);
   const fresh = changedFields(wanted, spec);
   const freshCauses = causes.filter((field) => fresh.includes(field));
-  // That restart is the next start.
+  // If this update restarts the guest anyway, that restart is the next start, so nothing waits.
   if (!waits && restarts(wanted, asked, freshCauses)) return [];
   const waiting = changedFields(vm.spec, spec).filter((field) =>
     fresh.includes(field)
@@ -61,7 +65,10 @@ function waitingFields(vm: Vm, asked: Asked): string[] {
   return waiting.some((field) => causes.includes(field)) ? waiting : [];
 }
 
-/** A guest that may run gets its failover only when its host has confirmed the fence. */
+/**
+ * Returns `spec` without newly enabled failover if the guest may be running. Failover is enabled only once its host has
+ * confirmed the fencing watchdog.
+ */
 function withoutNewFence(state: ClusterState, vm: Vm, spec: VmSpec): VmSpec {
   if (!isFenced(spec) || isFenced(vm.spec) || !inForce(state, PENDING_SINCE) || !mayRun(state, vm)) return spec;
   const unfenced = withFieldsOf(vm.spec, FENCE_FIELDS, spec);
@@ -69,15 +76,15 @@ function withoutNewFence(state: ClusterState, vm: Vm, spec: VmSpec): VmSpec {
   return isFenced(unfenced) ? { ...unfenced, failover: 'off' } : unfenced;
 }
 
-/** Divides an update. It refuses nothing. */
-export function splitUpdate(state: ClusterState, vm: Vm, asked: Asked): Split {
+/** Divides an update into the spec that the VM gets now and its pending changes. It refuses nothing. */
+export function splitUpdate(state: ClusterState, vm: Vm, asked: UpdateRequest): Split {
   const { spec } = asked;
   const waiting = waitingFields(vm, asked);
   const now = withoutNewFence(state, vm, waiting.length === 0 ? spec : withFieldsOf(vm.spec, waiting, spec));
   return now === spec ? { now } : { now, pending: { spec, fields: changedFields(now, spec) } };
 }
 
-/** The VM with other pending changes, or without any. */
+/** Returns the VM with its pending changes replaced, or removed if there are none. */
 export function withPending({ pending: _, ...vm }: Vm, pending: Vm['pending']): Vm {
   return pending === undefined || pending.fields.length === 0 ? vm : { ...vm, pending };
 }
@@ -88,7 +95,7 @@ export function awaitingStart(vm: Vm): string[] {
   return fields.filter((field) => !FENCE_FIELDS.includes(field));
 }
 
-/** Whether it gets its failover as soon as its host has confirmed the fence. */
+/** Whether the VM has pending failover settings, which take effect once its host confirms the fencing watchdog. */
 export function awaitsFence({ spec, pending }: Vm): boolean {
   return pending?.fields.some((field) => FENCE_FIELDS.includes(field)) === true && !isFenced(spec);
 }

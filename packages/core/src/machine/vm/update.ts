@@ -46,7 +46,7 @@ import { withNewAllocation } from './reallocation.ts';
 import { lastReady, type NextBuild, withSpec, withSurvivingFields } from './revisions.ts';
 import { rollbackChoices } from './rollback.ts';
 import { causesText, changedFields, needsBuild } from './spec-changes.ts';
-import { type Asked, mayRun, PENDING_SINCE, type Split, splitUpdate, withPending } from './split-update.ts';
+import { mayRun, PENDING_SINCE, type Split, splitUpdate, type UpdateRequest, withPending } from './split-update.ts';
 import { setPower, specRefusal, unknownVm } from './vm.ts';
 import { agentOf } from './vouching.ts';
 
@@ -64,7 +64,7 @@ const ARRIVAL_RULES: ReadonlySet<Misfit['rule']> = new Set([
 ]);
 
 /** Why the changed VM cannot stay on its host. Rules that were already broken before the change do not count. */
-function placeRefusal(state: ClusterState, before: Vm, after: Vm): Verdict | undefined {
+function fitRefusal(state: ClusterState, before: Vm, after: Vm): Verdict | undefined {
   const host = state.host(after.assignment?.hostId);
   if (host === undefined) return undefined;
   const loads = withoutVms(state.indexes, host.id, hostZone(host), [before]);
@@ -96,8 +96,9 @@ function placeRefusal(state: ClusterState, before: Vm, after: Vm): Verdict | und
 }
 
 /**
- * Why a VM cannot begin or cease to need a lease. Before command format 8, a process keeps the rule that it was started
- * under, so the host must have confirmed that no process runs.
+ * Refuses to turn fencing on or off when that is unsafe, or when the host's fencing watchdog does not work. Before
+ * command format 8, a process keeps the rule that it was started under, so the host must have confirmed that no process
+ * runs.
  */
 function leaseRefusal(state: ClusterState, vm: Vm, { spec, isFenceConfirmed }: NextBuild): Verdict | undefined {
   const { name, assignment } = vm;
@@ -118,7 +119,9 @@ function leaseRefusal(state: ClusterState, vm: Vm, { spec, isFenceConfirmed }: N
   );
 }
 
-/** Why a VM cannot begin to limit its loss of data: no replica would have all of that. */
+/**
+ * Refuses a new `--max-loss` for a VM with data that is bound to its host, because no replica would contain that data.
+ */
 function maxLossRefusal(vm: Vm, spec: VmSpec): Verdict | undefined {
   const begins = spec.maxLossSeconds !== undefined && vm.spec.maxLossSeconds === undefined;
   const bound =
@@ -126,7 +129,7 @@ function maxLossRefusal(vm: Vm, spec: VmSpec): Verdict | undefined {
   return bound === undefined ? undefined : refused(vm, `--max-loss cannot work, because VM ${vm.name} ${bound}`);
 }
 
-/** Whether a move or a transfer keeps a VM from all updates until it ends. */
+/** Whether a move or a transfer blocks all updates of a VM until it ends. */
 export function isBusy(vm: Vm): boolean {
   return vm.moving !== undefined || isArriving(vm) || vm.volumeTransfer !== undefined;
 }
@@ -174,7 +177,7 @@ export function draftUpdate(tx: Transaction, vm: Vm, asked: NextBuild): UpdateDr
   if (differs !== undefined) return { refusal: differs };
   const draft = withNewAllocation(tx.state, vm, changed, next.restores);
   if ('refusal' in draft) return draft;
-  const against = quotaRefusal(tx.state, vm, draft.vm, 'be updated') ?? placeRefusal(tx.state, vm, draft.vm);
+  const against = quotaRefusal(tx.state, vm, draft.vm, 'be updated') ?? fitRefusal(tx.state, vm, draft.vm);
   return against === undefined ? draft : { refusal: against };
 }
 
@@ -203,7 +206,7 @@ function memberRefusal(vm: Vm): Verdict | undefined {
   );
 }
 
-function target(
+function findTarget(
   tx: Transaction,
   command: { name: string; ifModifiedIndex?: number | undefined; ifGeneration?: number | undefined },
 ): { vm: Vm } | { refusal: Verdict } {
@@ -222,16 +225,16 @@ function target(
 
 /** `vmUpdate`. */
 export function applyVmUpdate(tx: Transaction, command: VmCommand<'vmUpdate'>): Verdict {
-  const found = target(tx, command);
+  const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
   const { vm } = found;
   const { power = vm.power } = command;
   return power === vm.power ? changeSpec(tx, vm, command) : changeBoth(tx, vm, command, power);
 }
 
-/** Changes spec and power, or neither. */
+/** Changes both the spec and the power state, or neither if one is refused. */
 function changeBoth(tx: Transaction, vm: Vm, command: VmCommand<'vmUpdate'>, power: Vm['power']): Verdict {
-  // Only such a start can be refused after the spec has changed.
+  // This is the only start that could be refused after the spec has changed, so it is refused first.
   if (vm.overQuota !== undefined && power === 'running' && (command.rebuild || !same(vm.spec, command.spec))) {
     return refused(vm, `VM ${vm.name} was stopped for exceeding a quota: change its spec first, and then start it`);
   }
@@ -239,8 +242,16 @@ function changeBoth(tx: Transaction, vm: Vm, command: VmCommand<'vmUpdate'>, pow
   return verdict.ok ? setPower(tx, tx.state.vm(vm.name) ?? vm, power) : verdict;
 }
 
-/** Why the changes that an update leaves pending could not take effect now. */
-function pendingRefusal(tx: Transaction, vm: Vm, { spec, rebuild, when }: Asked, { now }: Split): Verdict | undefined {
+/**
+ * Refuses an update whose immediate part is invalid by itself, or whose pending part would be refused if it took effect
+ * now.
+ */
+function pendingRefusal(
+  tx: Transaction,
+  vm: Vm,
+  { spec, rebuild, when }: UpdateRequest,
+  { now }: Split,
+): Verdict | undefined {
   if (rebuild && when === 'nextStart' && vm.power === 'running')
     return refused(vm, '--rebuild cannot wait for the next start: leave out one of them, or stop the VM first');
   if (now === spec) return undefined;
@@ -252,8 +263,8 @@ function pendingRefusal(tx: Transaction, vm: Vm, { spec, rebuild, when }: Asked,
   return 'refusal' in draft ? draft.refusal : undefined;
 }
 
-/** Gives a VM a new spec, now or in part later. */
-export function changeSpec(tx: Transaction, vm: Vm, asked: Asked): Verdict {
+/** Gives a VM a new spec. Part of it may stay pending. */
+export function changeSpec(tx: Transaction, vm: Vm, asked: UpdateRequest): Verdict {
   const { rebuild } = asked;
   const split = splitUpdate(tx.state, vm, asked);
   const { now, pending } = split;
@@ -266,7 +277,7 @@ export function changeSpec(tx: Transaction, vm: Vm, asked: Asked): Verdict {
   const event = { reason: 'UpdateRequested', message: isSame && rebuild ? 'to be rebuilt' : what };
   const verdict = pendingRefusal(tx, vm, asked, split) ?? update(tx, next, { spec: now, rebuild }, event);
   if (verdict.ok || asked.when !== undefined || vm.pending === undefined || pending !== undefined) return verdict;
-  // The pending changes are not the cause.
+  // Adds no hint about pending changes if they are not the cause of the refusal.
   if (vm.deleting || isBusy(vm) || changedFields(vm.spec, now).every((field) => !vm.pending?.fields.includes(field)))
     return verdict;
   const { code, message, details } = verdict.error;
@@ -301,7 +312,7 @@ function rollbackTarget(state: ClusterState, vm: Vm, to: number | undefined): Pa
 
 /** `vmRollback`. */
 export function applyVmRollback(tx: Transaction, command: VmCommand<'vmRollback'>): Verdict {
-  const found = target(tx, command);
+  const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
   const { vm } = found;
   const back = rollbackTarget(tx.state, vm, command.to);
@@ -347,17 +358,20 @@ export function applyTrialResult(
     return 'ready';
   }
   if (revision.state === 'failed') return undefined;
-  return giveUp(tx, vm, gate.message);
+  return handleFailedBuild(tx, vm, gate.message);
 }
 
-/** Whether a member must not return to `back`: its set forbids that once a later build may have run. */
+/**
+ * Whether a member must not roll back to `back`. With `onFailure` set to `keep`, its set forbids that once a later
+ * build may have run.
+ */
 function mustKeep(state: ClusterState, { memberOf, status }: Vm, back: PastRevision): boolean {
   if (memberOf === undefined || state.table('vmset').get(memberOf.set)?.onFailure !== 'keep') return false;
   return back.runner === undefined || status.currentRunner !== back.runner;
 }
 
 /** Handles a failed build: returns to the last build that was ready, if there is one and it still fits. */
-function giveUp(tx: Transaction, vm: Vm, why: string): TrialOutcome {
+function handleFailedBuild(tx: Transaction, vm: Vm, why: string): TrialOutcome {
   const { revision } = vm;
   if (revision === undefined) return 'failed';
   // If a restored build fails too, there is nothing better to return to.

@@ -1,4 +1,4 @@
-/** Requests of users about VMs: create, start, stop, restart and delete. */
+/** Applies the requests of users about VMs: create, start, stop, restart and delete. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Cluster } from '../../model/cluster/cluster.ts';
@@ -50,7 +50,7 @@ const KEPT_DIFFERENCES = 64;
 /** Longest text of a differing value in the details. */
 const KEPT_TEXT = 256;
 
-function kept(value: unknown): unknown {
+function clipValue(value: unknown): unknown {
   if (typeof value === 'string') return clip(value, KEPT_TEXT);
   const text = JSON.stringify(value);
   return text.length <= KEPT_TEXT ? value : clip(text, KEPT_TEXT);
@@ -69,7 +69,7 @@ function specConflict(vm: Vm, found: readonly Difference[]): Verdict {
       name: vm.name,
       fields: found
         .slice(0, KEPT_DIFFERENCES)
-        .map((entry) => ({ path: entry.path, old: kept(entry.old), new: kept(entry.new) })),
+        .map((entry) => ({ path: entry.path, old: clipValue(entry.old), new: clipValue(entry.new) })),
     },
   );
 }
@@ -167,7 +167,8 @@ export function draftVm(
   const project = projectOf(name);
   if (findProject(state, project) === undefined) return { type: 'refused', verdict: unknownProject(project) };
   const images = specImages(spec).filter(({ volume }) => volume === undefined || !command.isRestored);
-  // A restore must bring the data back on any hardware, and a set has checked its template.
+  // Skips some checks for these: a restore must bring the data back on any hardware, and a set has checked its
+  // template.
   const accepted = command.isRestored || command.set !== undefined ? spec : undefined;
   const refusal =
     specRefusal(state, name, spec, command.set) ??
@@ -191,7 +192,7 @@ export function draftVm(
     ...(addresses.length === 0 ? {} : { addresses: [...addresses] }),
     ...(inForce(state, 3) ? { machineId: machineIdOf(command.uid) } : {}),
   };
-  // A restore looks for a host that can run the VM.
+  // A restored VM keeps its reservation even if it is stopped, so that the restore picks a host that can run it.
   const holdsNothing =
     power === 'stopped' && !command.isRestored && cluster.settings.reserveStopped === false && !spec.reserve;
   const vm: Vm = {
@@ -245,7 +246,7 @@ export function applyVmCreate(tx: Transaction, command: VmCommand<'vmCreate'> & 
 }
 
 /** The VM that a command changes, or the reason why it cannot. */
-function target(
+function findTarget(
   tx: Transaction,
   command: { name: string; ifModifiedIndex?: number | undefined },
 ): { vm: Vm } | { refusal: Verdict } {
@@ -257,7 +258,7 @@ function target(
 
 /** `vmSetPower`. */
 export function applyVmSetPower(tx: Transaction, command: VmCommand<'vmSetPower'>): Verdict {
-  const found = target(tx, command);
+  const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
   const { vm } = found;
   if (command.power === 'running') return (isAtRest(vm) && startRefusal(tx.state, vm)) || setPower(tx, vm, 'running');
@@ -265,13 +266,16 @@ export function applyVmSetPower(tx: Transaction, command: VmCommand<'vmSetPower'
   return command.force === true && mayKill ? forceStop(tx, vm) : setPower(tx, vm, 'stopped');
 }
 
-/** `vmSetPower` as a step of a collection. A VM without room waits, like a new one: a later step may stop another VM. */
+/**
+ * `vmSetPower` as a step of a collection. A start without free capacity is not refused, but waits like a new VM,
+ * because a later step may stop another VM.
+ */
 export function applyDeclaredPower(tx: Transaction, command: VmCommand<'vmSetPower'>): Verdict {
-  const found = command.power === 'running' ? target(tx, command) : undefined;
+  const found = command.power === 'running' ? findTarget(tx, command) : undefined;
   return found !== undefined && 'vm' in found ? setPower(tx, found.vm, 'running') : applyVmSetPower(tx, command);
 }
 
-/** A VM that is going to be stopped only for some work, so that no other VM takes its room meanwhile. */
+/** Marks a VM that will be stopped only for some work, so that it keeps its vCPUs and memory reserved meanwhile. */
 export function keepingRoom(state: ClusterState, vm: Vm): Vm {
   return vm.assignment === null || vm.room !== undefined || keepsRoom(state.cluster, vm) ? vm : { ...vm, room: 'kept' };
 }
@@ -281,7 +285,7 @@ export function setPower(tx: Transaction, vm: Vm, power: Vm['power']): Verdict {
   if (vm.deleting) return beingDeleted(vm);
   // A halted VM already has the power state `running`. Starting it again is still a change.
   if (vm.power === power && !isHalted(vm)) return unchanged();
-  // A VM that was held for exceeding a quota counts with its full size once it is started.
+  // A VM that was stopped for exceeding a quota counts with its full size once it is started.
   const { overQuota, ...free } = vm;
   const starts = power === 'running';
   const held = starts && overQuota !== undefined;
@@ -306,7 +310,7 @@ export function setPower(tx: Transaction, vm: Vm, power: Vm['power']): Verdict {
 
 /** `vmRestart`. */
 export function applyVmRestart(tx: Transaction, command: VmCommand<'vmRestart'>): Verdict {
-  const found = target(tx, command);
+  const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
   const { vm } = found;
   if (vm.deleting) return beingDeleted(vm);
@@ -345,7 +349,7 @@ export function applyVmDelete(tx: Transaction, command: VmCommand<'vmDelete'>): 
     tx.put(keepingVolumes(vm));
     return done();
   }
-  const found = target(tx, command);
+  const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
   const cloning = cloningRefusal(tx.state, found.vm);
   if (cloning !== undefined) return cloning;

@@ -1,7 +1,7 @@
 /**
- * A runner has scripts that run as root, so a confined host must not choose one for other hosts. The log marks
- * each runner and source that such a host reports with the host's id (`agentId`), unless a server has reported the same.
- * `docs/internals/decisions/vouching.md` has the reasons.
+ * Tracks which runners and sources come from confined hosts. A runner has scripts that run as root, so a confined host
+ * must not choose one for other hosts. The log marks each runner and source that such a host reports with the host's id
+ * (`agentId`), unless a server has reported the same. `docs/internals/decisions/vouching.md` has the reasons.
  */
 
 import { clusterPins } from '../../model/cluster/sources.ts';
@@ -19,7 +19,7 @@ interface Reported {
   readonly agentId?: number | undefined;
 }
 
-/** Whether a host may use this: it comes from a trusted host, or from the host itself. */
+/** Whether a host may use this runner, build or pin: it comes from a trusted host, or from the host itself. */
 export function isVouched(state: ClusterState, hostId: number, { agentId }: Reported): boolean {
   return agentId === undefined || agentId === hostId || !isConfined(state, agentId);
 }
@@ -29,12 +29,19 @@ export function agentOf(from: Reported | undefined): Reported {
   return from?.agentId === undefined ? {} : { agentId: from.agentId };
 }
 
-/** A host may report a pin without its revision, or without its store path. */
+/**
+ * Whether two pins name the same source. A host may report a pin without its revision or without its store path, so
+ * either can decide.
+ */
 function isSameSource(known: Pin, { role, ref, stored, locked }: Pin): boolean {
   if (known.role !== role || known.ref !== ref) return false;
   return known.stored !== undefined && stored !== undefined ? known.stored === stored : known.locked === locked;
 }
 
+/**
+ * Returns the build to record for a confined host's report. The runner and each pin get that host's id, unless a
+ * trusted host has reported the same.
+ */
 function recordedBuild(state: ClusterState, vm: Vm, agentId: number, built: KnownBuild): KnownBuild | undefined {
   // Until a host has built the VM itself, its reports repeat the build from the log, with the id of the agent that made
   // it. Keep that record: under the reporting host's id, this host would trust another agent's runner.
@@ -51,7 +58,9 @@ function recordedBuild(state: ClusterState, vm: Vm, agentId: number, built: Know
   return { ...rest, pins, ...(known.template && { template: known.template }) };
 }
 
-/** A status from this host, as the log will have it. */
+/**
+ * Returns a host's status as the log stores it. The runners and sources from a confined host are marked with its id.
+ */
 export function asRecorded(state: ClusterState, vm: Vm, hostId: number, status: VmStatus): VmStatus {
   if (!isConfined(state, hostId) || !inForce(state, SOURCES_SINCE)) return status;
   const { built: reported, agentId: _, ...rest } = status;

@@ -1,6 +1,9 @@
 /**
  * Attaches, detaches and creates volumes of existing VMs. These are separate commands, never an edit of the spec, so
  * that leaving out a line can never drop a volume. The VM must be known to be stopped, except for a new volume.
+ *
+ * A "place" in `dataPlaces` is a disk image or share that the guest's own Nix code declares, and a "declared" volume
+ * holds the data of such a place. A volume's `place` field is something else: its host.
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
@@ -44,8 +47,8 @@ import { keptRunning, liveRunner, startingRefusal } from './live.ts';
 import { notStoppedRefusal } from './quiet.ts';
 import { unknownVolume, volumeOf } from './volume-of.ts';
 import {
+  detachOrDelete,
   freshVolume,
-  letGo,
   ownVolume,
   placeText,
   takeRefusal,
@@ -61,7 +64,10 @@ function refused(vm: Vm, message: string): Verdict {
   return no(ERROR_CODES.refused, message, { name: vm.name });
 }
 
-/** Why the volumes of a VM cannot change now, whatever the change is. A VM may run while it gets an `added` one. */
+/**
+ * Why the volumes of a VM cannot change now, whatever the change is. `added` is a new volume, which a running VM may be
+ * able to get.
+ */
 function changeRefusal(state: ClusterState, vm: Vm, added?: Volume): Verdict | undefined {
   const { name, memberOf, spec } = vm;
   if (memberOf !== undefined) {
@@ -96,12 +102,17 @@ function listRefusal(vm: Vm, { name, mountPoint }: Pick<Volume, 'name' | 'mountP
   return undefined;
 }
 
-/** The VM with other declared volumes. Its spec and its build stay the same. */
+/**
+ * Returns the VM with a new list of volumes in which only declared ones differ. Its spec and its build stay the same.
+ */
 function withDeclared({ state }: Transaction, vm: Vm, volumes: VmVolume[]): Vm {
   return withHome(state, withVolumes({ ...vm, generation: vm.generation + 1 }, volumes));
 }
 
-/** The VM with a new list of volumes. It stays stopped. */
+/**
+ * Returns the VM with a new list of volumes: `asked` in its spec, and `volumes` as their records. A stopped VM stays
+ * stopped.
+ */
 export function withList(tx: Transaction, vm: Vm, asked: readonly Volume[], volumes: VmVolume[]): Vm {
   const { source } = vm.spec;
   if (source.kind !== 'inline') return vm.dataPlaces === undefined ? vm : withDeclared(tx, vm, volumes);
@@ -115,7 +126,7 @@ export function withList(tx: Transaction, vm: Vm, asked: readonly Volume[], volu
 }
 
 /** Why the VM cannot have its new volumes on its current host. `anew`: whether it is assigned to that host again. */
-function placeRefusal(state: ClusterState, before: Vm, after: Vm, volume: string, anew: boolean): Verdict | undefined {
+function fitRefusal(state: ClusterState, before: Vm, after: Vm, volume: string, anew: boolean): Verdict | undefined {
   const host = state.host(after.assignment?.hostId);
   if (host === undefined) return undefined;
   const loads = withoutVms(state.indexes, host.id, hostZone(host), [before]);
@@ -134,8 +145,8 @@ function placeRefusal(state: ClusterState, before: Vm, after: Vm, volume: string
   );
 }
 
-/** Why the volume and the VM cannot come together. All volumes of a VM must be on its host. */
-function apartRefusal(state: ClusterState, vm: Vm, { uid, place }: StoredVolume): Verdict | undefined {
+/** Refuses if the volume is not on the host where the VM is or must be. All volumes of a VM must be on its host. */
+function hostMismatchRefusal(state: ClusterState, vm: Vm, { uid, place }: StoredVolume): Verdict | undefined {
   if (place === undefined || state.host(place.hostId) === undefined) {
     const where = place?.host ?? 'a host';
     return refused(
@@ -169,7 +180,7 @@ function apartRefusal(state: ClusterState, vm: Vm, { uid, place }: StoredVolume)
 }
 
 /** The VM that a command changes, or the reason why it cannot. */
-function target(tx: Transaction, name: string, ifModifiedIndex: number | undefined): Draft {
+function findTarget(tx: Transaction, name: string, ifModifiedIndex: number | undefined): Draft {
   const vm = tx.state.vm(name);
   if (vm === undefined) return { refusal: unknownVm(name) };
   const late = overtaken('VM', vm, ifModifiedIndex);
@@ -182,13 +193,13 @@ function put(tx: Transaction, vm: Vm): void {
   else tx.putVmStatus(vm, { ...vm.status, phase: 'pending', reason: 'VolumesChanged', message: 'waits for a host' });
 }
 
-function tell(tx: Transaction, vm: Vm, volume: VmVolume, reason: string, what: string): void {
+function addVolumeEvents(tx: Transaction, vm: Vm, volume: VmVolume, reason: string, what: string): void {
   tx.event({ kind: 'vm', name: vm.name }, reason, what);
   tx.event({ kind: 'volume', name: volume.uid }, reason, what);
 }
 
 /** The answer when the volume already belongs to this VM: unchanged, or refused if it is attached in another way. */
-function there(vm: Vm, uid: string, command: VolumeCommand<'volumeAttach'>): Verdict | undefined {
+function alreadyAttached(vm: Vm, uid: string, command: VolumeCommand<'volumeAttach'>): Verdict | undefined {
   const position = vmVolumes(vm).findIndex((one) => one.uid === uid);
   const own = vmVolumes(vm)[position];
   const asked = own?.declared ? { ...own.declared, name: own.name } : volumeSpecs(vm.spec)[position];
@@ -202,7 +213,10 @@ function there(vm: Vm, uid: string, command: VolumeCommand<'volumeAttach'>): Ver
   );
 }
 
-/** Where a further volume comes in the list of a spec. A firmware tries the disks in their order. */
+/**
+ * Returns the position of a new volume in the list of a spec. The root volume of an image-based VM comes first, because
+ * firmware tries the disks in order.
+ */
 export function positionOfNew(spec: VmSpec, { name }: Pick<Volume, 'name'>): number {
   return name === ROOT_VOLUME && bootOf(spec.source) !== undefined ? 0 : volumeSpecs(spec).length;
 }
@@ -214,7 +228,10 @@ function draftAttached(tx: Transaction, vm: Vm, volume: VmVolume, asked: Volume,
   return draftPlaced(tx, vm, listed, volume, taken);
 }
 
-/** Checks `listed`, which is `vm` with its new volume. It is assigned to its host again if that is needed. */
+/**
+ * Checks `listed`, which is `vm` with its new volume. If the volume was last written at a later epoch, the VM is
+ * assigned to its host again with a new epoch.
+ */
 function draftPlaced(tx: Transaction, vm: Vm, listed: Vm, volume: VmVolume, taken: StoredVolume[]): Draft {
   const { assignment } = vm;
   // The host stamps the volume with the epoch of the assignment, and a stamp must never be older than the previous one.
@@ -229,7 +246,7 @@ function draftPlaced(tx: Transaction, vm: Vm, listed: Vm, volume: VmVolume, take
   const refusal =
     bootRefusal(vm.name, next.spec) ??
     quotaRefusal(tx.state, vm, next, `be given volume ${volume.name}`, taken) ??
-    placeRefusal(tx.state, vm, next, volume.name, anew);
+    fitRefusal(tx.state, vm, next, volume.name, anew);
   return refusal === undefined ? { vm: next } : { refusal };
 }
 
@@ -257,7 +274,7 @@ function exchange(tx: Transaction, vm: Vm, old: VmVolume, stored: StoredVolume, 
     notStoppedRefusal(tx.state, vm, 'changed') ??
     cloningRefusal(tx.state, vm) ??
     disposableRefusal(vm, stored.uid) ??
-    apartRefusal(tx.state, withVolumes(vm, others), stored);
+    hostMismatchRefusal(tx.state, withVolumes(vm, others), stored);
   if (refusal !== undefined) return refusal;
   const volumes = vmVolumes(vm).map((one) => (one === old ? volume : one));
   return putExchanged(tx, vm, { ...vm, volumes, generation: vm.generation + 1 }, { stored, volume, old });
@@ -273,11 +290,17 @@ function putExchanged(
   const draft = draftPlaced(tx, vm, next, volume, [stored]);
   if ('refusal' in draft) return draft.refusal;
   tx.delete(stored);
-  // The VM must let go of its old volume before that is stored.
+  // The VM's record must drop its old volume before that is stored as a detached one.
   put(tx, draft.vm);
-  if (old !== undefined) letGo(tx, vm, old, true);
+  if (old !== undefined) detachOrDelete(tx, vm, old, true);
   const kept = old?.created ? `, and ${old.uid} is detached` : '';
-  tell(tx, vm, volume, 'VolumeAttached', `volume ${volume.uid} is ${volume.name} of VM ${vm.name} now${kept}`);
+  addVolumeEvents(
+    tx,
+    vm,
+    volume,
+    'VolumeAttached',
+    `volume ${volume.uid} is ${volume.name} of VM ${vm.name} now${kept}`,
+  );
   return done({ generation: draft.vm.generation });
 }
 
@@ -291,7 +314,10 @@ function placeFor(vm: Vm, name: string, mountPoint: string | undefined): DataPla
     .find((place) => (mountPoint === undefined ? nameOf(place) === name : place.mountPoint === mountPoint));
 }
 
-/** Before the first build of a VM, its place is taken to be the one that the volume had. That build must then have it. */
+/**
+ * For a VM that has not been built yet, assumes the place that the volume served before. The first build must then
+ * declare that place.
+ */
 function formerPlace(
   vm: Vm,
   { declared, fsType }: StoredVolume,
@@ -304,7 +330,7 @@ function formerPlace(
   return { ...declared, ...(mountPoint !== undefined && { mountPoint }), type: placeTypeOf(fsType), fsType };
 }
 
-/** The way out for a volume that fits no place of a guest's own configuration. */
+/** Returns advice for a volume that matches no place in the guest's own configuration. */
 function placesText(vm: Vm): string {
   const { name, dataPlaces = [] } = vm;
   const usable = dataPlaces.filter((place) => volumeObstacle(place, dataPlaces) === undefined);
@@ -314,7 +340,7 @@ function placesText(vm: Vm): string {
     : `give --mount one of ${mountPoints.join(', ')}, which VM ${name} declares`;
 }
 
-/** Lets an existing volume serve a place. A volume that has served it so far is kept. */
+/** Attaches an existing volume to a place. The volume that has served that place so far is kept, detached. */
 function attachToPlace(tx: Transaction, vm: Vm, stored: StoredVolume, place: DataPlace): Verdict {
   const { state } = tx;
   const old = vmVolumes(vm).find((one) => serves(one, place));
@@ -336,7 +362,7 @@ function attachToPlace(tx: Transaction, vm: Vm, stored: StoredVolume, place: Dat
     notStoppedRefusal(state, vm, 'changed') ??
     cloningRefusal(state, vm) ??
     disposableRefusal(vm, stored.uid) ??
-    apartRefusal(state, withVolumes(vm, others), stored);
+    hostMismatchRefusal(state, withVolumes(vm, others), stored);
   if (refusal !== undefined) return refusal;
   const settings = old?.protection && { protection: old.protection };
   const volume = { ...settings, ...ownVolume(stored, { name }), declared: declarationOf(place) };
@@ -352,9 +378,9 @@ export function applyVolumeAttach(tx: Transaction, command: VolumeCommand<'volum
   const { uid } = command;
   const vm = tx.state.vm(command.name);
   // Attaching twice is fine, whatever index the second request names.
-  const already = vm === undefined ? undefined : there(vm, uid, command);
+  const already = vm === undefined ? undefined : alreadyAttached(vm, uid, command);
   if (already !== undefined) return already;
-  const found = target(tx, command.name, command.ifModifiedIndex);
+  const found = findTarget(tx, command.name, command.ifModifiedIndex);
   if ('refusal' in found) return found.refusal;
   const known = volumeOf(tx.state, uid)?.volume;
   const { sizeMib = 1, fsType = 'ext4', pool = DEFAULT_POOL } = known ?? {};
@@ -390,7 +416,7 @@ export function applyVolumeAttach(tx: Transaction, command: VolumeCommand<'volum
     changeRefusal(tx.state, found.vm) ??
     listRefusal(found.vm, asked) ??
     disposableRefusal(found.vm, uid) ??
-    apartRefusal(tx.state, found.vm, stored);
+    hostMismatchRefusal(tx.state, found.vm, stored);
   if (refusal !== undefined) return refusal;
   const volume = ownVolume(stored, asked);
   const draft = draftAttached(tx, found.vm, volume, asked, [stored]);
@@ -398,7 +424,7 @@ export function applyVolumeAttach(tx: Transaction, command: VolumeCommand<'volum
   tx.delete(stored);
   put(tx, draft.vm);
   const { name } = draft.vm;
-  tell(
+  addVolumeEvents(
     tx,
     draft.vm,
     volume,
@@ -435,7 +461,7 @@ export function applyVolumeCreate(tx: Transaction, command: VolumeCommand<'volum
       },
     );
   }
-  const found = target(tx, command.name, command.ifModifiedIndex);
+  const found = findTarget(tx, command.name, command.ifModifiedIndex);
   if ('refusal' in found) return found.refusal;
   const runner = liveRunner(tx.state, found.vm, asked);
   const refusal = changeRefusal(tx.state, found.vm, asked) ?? listRefusal(found.vm, asked);
@@ -451,7 +477,7 @@ export function applyVolumeCreate(tx: Transaction, command: VolumeCommand<'volum
   if (unusable !== undefined) return unusable;
   tx.newVolumes += 1;
   put(tx, runner === undefined ? draft.vm : keptRunning(found.vm, draft.vm, runner, volume.uid));
-  tell(tx, draft.vm, volume, 'VolumeAdded', `VM ${draft.vm.name} gets a new volume ${volume.name}`);
+  addVolumeEvents(tx, draft.vm, volume, 'VolumeAdded', `VM ${draft.vm.name} gets a new volume ${volume.name}`);
   return done({ generation: draft.vm.generation });
 }
 
@@ -496,10 +522,10 @@ export function applyVolumeDetach(tx: Transaction, command: VolumeCommand<'volum
     bootRefusal(vm.name, next.spec) ?? fenceRefusal(tx.state, tx.state.host(vm.assignment?.hostId), vm, next);
   if (against !== undefined) return against;
   put(tx, next);
-  letGo(tx, next, volume, true);
+  detachOrDelete(tx, next, volume, true);
   const fate = volume.created
     ? `stays ${placeText(volume)} as the detached volume ${uid}`
     : 'was never created, and is removed';
-  tell(tx, next, volume, 'VolumeDetached', `volume ${volume.name} of VM ${vm.name} ${fate}`);
+  addVolumeEvents(tx, next, volume, 'VolumeDetached', `volume ${volume.name} of VM ${vm.name} ${fate}`);
   return done({ generation: next.generation });
 }

@@ -28,8 +28,8 @@ export const VOLUME_COMMANDS = [
     volumes: z.array(volumeUidSchema).min(1).max(16),
   }),
   /**
-   * A host reports the epochs stamped next to its volumes, and their disk usage. Void for volumes that are placed
-   * elsewhere.
+   * A host reports the epochs stamped next to its volumes, and their disk usage. Reports about volumes that are placed
+   * elsewhere are ignored.
    */
   z.strictObject({
     type: z.literal('volumeReport'),
@@ -66,7 +66,10 @@ export const VOLUME_COMMANDS = [
     /** Set if they differ from the VM's record. */
     volumes: foundVolumeListSchema.optional(),
   }),
-  /** A user decides which volumes such a VM keeps. The result has the others in `kept`. */
+  /**
+   * After `vmChangesLost` has reported different volumes, a user decides which ones the VM keeps. The result lists the
+   * others, which stay detached, in `kept`.
+   */
   z.strictObject({
     type: z.literal('vmResolveVolumes'),
     name: vmNameSchema,
@@ -136,7 +139,10 @@ export const VOLUME_COMMANDS = [
   }),
   /** A user moves a volume to another pool of its host. Its VM may be running. */
   z.strictObject({ type: z.literal('volumePoolMove'), uid: volumeUidSchema, pool: nameSchema }),
-  /** The host reports on the copy for such a move. `whole` asks for leave to switch. `unswitched`: the copy is gone, unused. */
+  /**
+   * The host reports on the copy for a move to another pool. `whole`: the copy is complete, and the host asks for
+   * permission to switch to it. `unswitched`: the copy was removed without being used.
+   */
   z.strictObject({
     type: z.literal('volumePoolCopy'),
     hostId,
@@ -164,7 +170,7 @@ export const VOLUME_COMMANDS = [
     /** The size of each share's volume. */
     shareMib: volumeSizeSchema.optional(),
   }),
-  /** The host has all data of the transfer that began at `index` in its new form, or gives up. */
+  /** The host has converted all data of the transfer that began at `index`, or gives up with `failure`. */
   z.strictObject({
     type: z.literal('vmVolumesTransferred'),
     hostId,
@@ -176,9 +182,12 @@ export const VOLUME_COMMANDS = [
   z.strictObject({ type: z.literal('volumeGrow'), uid: volumeUidSchema, sizeMib: volumeSizeSchema }),
   /** A user changes the replicas or the scheduled snapshots of a volume. */
   z.strictObject({ type: z.literal('volumeSet'), uid: volumeUidSchema, changes: protectionChangesSchema }),
-  /** The host has the image of a volume with an `origin`. A VM may start with it only after this. `problem`: it has not. */
+  /**
+   * The host has filled the image of a volume from its `origin`, or says in `problem` why it could not. A VM may start
+   * with the volume only after this.
+   */
   z.strictObject({ type: z.literal('volumeRestored'), hostId, uid: volumeUidSchema, problem }),
-  /** The host has enlarged the image to this size. `problem`: it has not. */
+  /** The host has enlarged the image to this size, or says in `problem` why it could not. */
   z.strictObject({ type: z.literal('volumeGrown'), hostId, uid: volumeUidSchema, sizeMib: volumeSizeSchema, problem }),
 ] as const;
 

@@ -1,4 +1,7 @@
-/** Volumes for the images and shares of a guest's own configuration. A new, empty place gets its volume unasked. */
+/**
+ * Creates "declared" volumes, which hold the data of a guest's "places": the disk images and shares that its own
+ * configuration declares. A new, empty place gets its volume automatically.
+ */
 
 import type { Host } from '../../model/host/host.ts';
 import { poolEngine } from '../../model/mirror/mirror.ts';
@@ -23,9 +26,12 @@ import { freeMib, moreRoomText, roomProblem } from './room.ts';
 
 /** A share declares no size. Its volume gets this many MiB, or twice its content, if the pool can spare that. */
 const SHARE_MIB = 10_240;
-/** The minimum: its content, and room for the file system's own data. */
+/**
+ * A share's volume has at least `factor` times its content plus `mib`, which leaves space for the file system's own
+ * data.
+ */
 const SHARE_MARGIN = { factor: 1.25, mib: 256 };
-/** Beyond the minimum, a share takes at most this part of the free room of its pool. */
+/** Beyond its minimum size, a share takes at most this fraction of its pool's free space. */
 const POOL_PART = 1 / 8;
 
 /** A place that is to become a volume. `mib` is the size of an image, or the content of a share. */
@@ -35,13 +41,13 @@ export interface SizedPlace {
 }
 
 /** The minimum size of the volume for a share with this much content. */
-export function leastShareMib(contentMib: number): number {
+export function minShareMib(contentMib: number): number {
   return Math.ceil(contentMib * SHARE_MARGIN.factor) + SHARE_MARGIN.mib;
 }
 
 function defaultShareMib(contentMib: number, poolFreeMib: number): number {
   const wanted = Math.max(SHARE_MIB, 2 * contentMib);
-  return Math.min(wanted, leastShareMib(contentMib) + Math.max(0, Math.floor(poolFreeMib * POOL_PART)));
+  return Math.min(wanted, minShareMib(contentMib) + Math.max(0, Math.floor(poolFreeMib * POOL_PART)));
 }
 
 /** What a volume records about its place. */
@@ -66,10 +72,7 @@ export function draftDeclared(
   }: { readonly pool?: string | undefined; readonly shareMib?: number | undefined } = {},
 ): VmVolume[] {
   const names = vmVolumes(vm).map(({ name }) => name);
-  const neededMib = places.reduce(
-    (sum, { place, mib }) => sum + (place.type === 'share' ? leastShareMib(mib) : mib),
-    0,
-  );
+  const neededMib = places.reduce((sum, { place, mib }) => sum + (place.type === 'share' ? minShareMib(mib) : mib), 0);
   const spareMib = (freeMib(tx.state, host, pool) ?? 0) - neededMib;
   return places.map(({ place, mib }) => {
     const name = volumeNameFor(place.path, names);
@@ -88,7 +91,7 @@ export function draftDeclared(
   });
 }
 
-/** Why a stored VM cannot get these further volumes on its host, with the way out. Undefined if it can. */
+/** Why a stored VM cannot get these further volumes on its host, with advice. Undefined if it can. */
 export function declaredProblem(
   state: ClusterState,
   vm: Vm,
@@ -107,7 +110,7 @@ export function declaredProblem(
   return over?.ok === false ? over.error.message : undefined;
 }
 
-/** Whether an empty volume is just what the runner would have made. */
+/** Whether a place can get an empty volume automatically, because that is just what the runner would have created. */
 function isCreatable(place: DataPlace, all: readonly DataPlace[]): boolean {
   if (place.isOccupied === true || volumeObstacle(place, all) !== undefined) return false;
   return place.type === 'share' || (place.sizeMib !== undefined && fileSystemOf(place) !== 'none');

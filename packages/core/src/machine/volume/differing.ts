@@ -1,11 +1,14 @@
-/** What is refused while the volumes of a guest differ from its record. */
+/** Refusals for the time in which a guest was found to have used volumes other than those in its VM's record. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 
-/** Why a VM cannot be `deed`, such as `restarted`. Undefined if its volumes are as recorded. */
+/**
+ * Refuses an operation on a VM whose volumes differ from its record. `deed` is the participle for the message, such as
+ * `restarted`.
+ */
 export function volumesDifferRefusal(vm: Vm, deed: string): Verdict | undefined {
   const { name } = vm;
   const problem = volumesDifferProblem(vm);

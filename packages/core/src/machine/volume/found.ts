@@ -1,3 +1,8 @@
+/**
+ * Handles changes to a VM that a recovery of the cluster has lost from the log, but that its host had already carried
+ * out. If the guest has used volumes other than the recorded ones, these are the "found" volumes, and a user decides
+ * which to keep.
+ */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host/host.ts';
 import { moveOf } from '../../model/move/move.ts';
@@ -20,7 +25,7 @@ import { isLost } from '../backup/in-place.ts';
 import { endJob } from '../backup/progress.ts';
 import { activeJobs } from '../backup/queue.ts';
 import { applyVmMoveCancel } from '../move/move.ts';
-import { leaveNewerRounds } from '../snapshot/failover.ts';
+import { detachNewerRounds } from '../snapshot/failover.ts';
 import { cloningRefusal } from '../snapshot/find.ts';
 import { oldLineAt, type Replacement, storeReplaced } from '../snapshot/restore.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -33,9 +38,12 @@ import type { VolumeCommand } from './commands.ts';
 import { notStoppedRefusal } from './quiet.ts';
 import { failureProblem } from './room.ts';
 import { ownerOf, volumeOf } from './volume-of.ts';
-import { letGo, ownVolume, volumeSpecs } from './volumes.ts';
+import { detachOrDelete, ownVolume, volumeSpecs } from './volumes.ts';
 
-/** Whether the word of a host about a guest counts. A confined agent must not hold up the VMs of other hosts. */
+/**
+ * Whether a host's report of lost changes to this VM is accepted. A confined agent must not block the VMs of other
+ * hosts.
+ */
 export function mayReportLostChanges(state: ClusterState, vm: Vm, hostId: number): boolean {
   if (state.cluster?.recoveries === undefined || vm.foundVolumes !== undefined || vm.deleting) return false;
   return vm.spec.source.kind === 'inline' && (vm.assignment?.hostId === hostId || !isConfined(state, hostId));
@@ -49,7 +57,10 @@ function isPlausible(state: ClusterState, volumes: readonly GuestVolume[]): bool
   );
 }
 
-/** Ends the work that has begun with the recorded volumes. The host itself fails their pending snapshots. */
+/**
+ * Cancels the move and the backup jobs that began with the recorded volumes. The host itself fails their pending
+ * snapshots.
+ */
 function cancelWork(tx: Transaction, vm: Vm): void {
   const { name, uid } = vm;
   const reason = 'its guest has used volumes that differ from the recorded ones';
@@ -84,14 +95,17 @@ export function applyVmChangesLost(tx: Transaction, command: VolumeCommand<'vmCh
   return done();
 }
 
-/** The record for a volume that only its host knows. The host's next report has its writer. */
+/** Returns a record for a volume that only its host knows. The host's next report supplies its `writer`. */
 function newRecord({ index }: Transaction, vm: Vm, found: GuestVolume, host: Host): VmVolume {
   const madeAs = vmVolumes(vm).find(({ name }) => name === found.name)?.madeAs;
   const place = { hostId: host.id, host: host.name, since: index };
   return { ...found, created: true, writer: 0, place, ...(madeAs && { madeAs }) };
 }
 
-/** Nobody knows when the two volumes parted. */
+/**
+ * Returns the `replaced` field for a volume that the VM does not keep. It uses the VM's creation time, because nobody
+ * knows when the two volumes diverged.
+ */
 function replacedIn({ createdAtMs }: Vm): NonNullable<StoredVolume['replaced']> {
   return { by: 'restore', afterMs: createdAtMs };
 }
@@ -108,7 +122,10 @@ function takeProblem(state: ClusterState, vm: Vm, { uid }: GuestVolume, host: Ho
   return `volume ${uid} is leaving ${host.name}: cancel that move first`;
 }
 
-/** A known volume, with its data on `host`. As after a move, its old image stays until the VM has run with the new one. */
+/**
+ * Returns a known volume with `host` as its place. As after a move, its old image stays until the VM has run with the
+ * new one.
+ */
 function placedOn({ index, state }: Transaction, volume: VmVolume, host: Host): VmVolume {
   if (volume.place?.hostId === host.id) return volume;
   const { former: _f, missing: _m, usedBytes: _u, ...rest } = withoutPoolMove(volume);
@@ -117,7 +134,10 @@ function placedOn({ index, state }: Transaction, volume: VmVolume, host: Host): 
   return { ...rest, created: true, writer: 0, place, ...(former && { former }) };
 }
 
-/** The volumes that the guest has used, as volumes of its VM. An unknown one continues the line of its namesake. */
+/**
+ * Builds the VM's new list of volumes from the found ones and its mirrors. An unknown volume replaces the recorded one
+ * of the same name, and inherits its snapshots (its `line`).
+ */
 function draftFound(tx: Transaction, vm: Vm, found: readonly GuestVolume[], host: Host) {
   const replaced: Replacement[] = [];
   const volumes = found.map((one, position): VmVolume => {
@@ -145,7 +165,10 @@ function draftFound(tx: Transaction, vm: Vm, found: readonly GuestVolume[], host
   return { volumes: [...volumes, ...mirrored].sort((a, b) => rank(a) - rank(b)), replaced };
 }
 
-/** The line of the spec for a volume. The host does not know where the guest has mounted a new one. */
+/**
+ * Returns the spec's entry for a volume, or an empty list if it needs none. A new entry has no mount point, because the
+ * host does not know where the guest has mounted it.
+ */
 function specOf(vm: Vm, { name, sizeMib, fsType, pool, declared }: VmVolume): Volume | [] {
   if (declared !== undefined || fsType === 'share') return [];
   const old = volumeSpecs(vm.spec).find((one) => one.name === name);
@@ -154,6 +177,7 @@ function specOf(vm: Vm, { name, sizeMib, fsType, pool, declared }: VmVolume): Vo
   return { name, sizeMib, fsType, ...(pool !== DEFAULT_POOL && { pool }) };
 }
 
+/** Resolves the difference by giving the VM the found volumes. Recorded volumes that it loses stay as detached ones. */
 function keepFound(tx: Transaction, vm: Vm, found: readonly GuestVolume[], host: Host): Verdict {
   const { name } = vm;
   const refuse = (why: string) => no(ERROR_CODES.refused, `VM ${name} cannot keep the found volumes: ${why}`, { name });
@@ -174,7 +198,7 @@ function keepFound(tx: Transaction, vm: Vm, found: readonly GuestVolume[], host:
   const refusal = bootRefusal(name, next.spec);
   if (refusal !== undefined) return refusal;
   for (const stored of found.flatMap(({ uid }) => tx.state.table('volume').get(uid) ?? [])) tx.delete(stored);
-  leaveNewerRounds(tx, 0, replaced);
+  detachNewerRounds(tx, 0, replaced);
   if (vm.assignment?.hostId === host.id) {
     tx.put(next);
   } else {
@@ -184,11 +208,14 @@ function keepFound(tx: Transaction, vm: Vm, found: readonly GuestVolume[], host:
   }
   storeReplaced(tx, name, replaced, replacedIn(vm));
   const left = vmVolumes(vm).filter(({ uid }) => !volumes.some((one) => one.uid === uid));
-  for (const volume of left) if (!replaced.some(({ old }) => old === volume)) letGo(tx, vm, volume, true);
-  return resolved(tx, vm, `keeps the volumes that its guest has used on ${host.name}`, left);
+  for (const volume of left) if (!replaced.some(({ old }) => old === volume)) detachOrDelete(tx, vm, volume, true);
+  return finishResolution(tx, vm, `keeps the volumes that its guest has used on ${host.name}`, left);
 }
 
-/** Settles the lost move of a volume to `host`. A place that is newer than the recovery overrules the image there. */
+/**
+ * Overrules a volume's move to `host` that the recovery has lost: it renews the recorded place, which then wins over
+ * the image on `host`. A detached volume whose only image is on `host` is placed there instead.
+ */
 function overruleMove(tx: Transaction, uid: string, host: Host): void {
   const { volume, vm } = volumeOf(tx.state, uid) ?? {};
   if (volume?.place === undefined || volume.place.hostId === host.id) return;
@@ -202,6 +229,10 @@ function overruleMove(tx: Transaction, uid: string, host: Host): void {
   }
 }
 
+/**
+ * Resolves the difference by keeping the recorded volumes. Found volumes that the log does not know become detached
+ * ones.
+ */
 function keepRecorded(tx: Transaction, vm: Vm, found: readonly GuestVolume[], host: Host | undefined): Verdict {
   const moved = vmVolumes(vm).find(
     (one) => isLost(tx.state, one) && one.place?.host !== host?.name && found.some(({ uid }) => uid === one.uid),
@@ -224,17 +255,17 @@ function keepRecorded(tx: Transaction, vm: Vm, found: readonly GuestVolume[], ho
       modifiedIndex: tx.index,
     });
   }
-  return resolved(tx, vm, 'keeps its recorded volumes', left);
+  return finishResolution(tx, vm, 'keeps its recorded volumes', left);
 }
 
-function resolved(tx: Transaction, vm: Vm, what: string, left: readonly VmVolume[]): Verdict {
+function finishResolution(tx: Transaction, vm: Vm, what: string, left: readonly VmVolume[]): Verdict {
   const kept = left.filter(({ created }) => created).map(({ uid }) => uid);
   const rest = kept.length === 0 ? '' : `; the other data stays as ${kept.join(', ')}`;
   tx.event(aboutVm(vm.name), 'VolumesResolved', `${what}${rest}`);
   return done({ kept: kept.join(',') });
 }
 
-/** Why a guest of the VM may still write to the volumes that it should give up. */
+/** Refuses if a guest of the VM may still be writing to the volumes that the VM is to give up. */
 function mayRunRefusal(
   state: ClusterState,
   vm: Vm,

@@ -10,7 +10,7 @@ import type { ClusterState } from '../state/state.ts';
 import { volumeOf } from './volume-of.ts';
 import { volumeSpecs } from './volumes.ts';
 
-function checkOne(volume: VmVolume | StoredVolume, owner: string, index: number, found: string[]): void {
+function checkVolume(volume: VmVolume | StoredVolume, owner: string, index: number, found: string[]): void {
   const { uid, name, created, place, former, writer } = volume;
   const wrong = (what: string): void => void found.push(`volume ${uid} (${name} of ${owner}) ${what}`);
   if (created && place === undefined) wrong('was created but has no place');
@@ -35,7 +35,7 @@ export function checkVmVolumes(vm: Vm, index: number, found: string[]): void {
   const has = vmVolumes(vm).flatMap(({ name, declared }) => (declared === undefined ? name : []));
   if (asked.join() !== has.join()) found.push(`${vm.name} wants the volumes ${asked.join()} but has ${has.join()}`);
   for (const volume of vmVolumes(vm)) {
-    checkOne(volume, vm.name, index, found);
+    checkVolume(volume, vm.name, index, found);
     if (volume.created && vm.assignment !== null && volume.place?.hostId !== vm.assignment.hostId) {
       found.push(`${vm.name} is on host ${vm.assignment.hostId}, but its ${volume.name} on ${volume.place?.hostId}`);
     }
@@ -46,7 +46,10 @@ export function checkVmVolumes(vm: Vm, index: number, found: string[]): void {
   }
 }
 
-/** The hosts on which an image of a volume counts by its data. */
+/**
+ * Returns the hosts on which an image of this volume counts with the size of its data, because it is an old copy or was
+ * replaced.
+ */
 function unfillableOn(state: ClusterState, volume: VmVolume | StoredVolume): number[] {
   if (!inForce(state, 8) || !volume.created) return [];
   const isReplaced = ('replaced' in volume || 'recreatedAs' in volume) && volume.mirror === undefined;
@@ -54,7 +57,7 @@ function unfillableOn(state: ClusterState, volume: VmVolume | StoredVolume): num
 }
 
 /** MiB used in each pool of a host, counted volume by volume. */
-function taken(state: ClusterState, hostId: number): Map<string, number> {
+function usedMibByPool(state: ClusterState, hostId: number): Map<string, number> {
   const pools = new Map<string, number>();
   const count = (volume: VmVolume | StoredVolume, coming = false): void => {
     const { place, former, pool, sizeMib } = volume;
@@ -82,7 +85,7 @@ export function checkAssignedVolumes(state: ClusterState, vm: Vm, host: Host, fo
     }
   }
   if (vmVolumes(vm).every((volume) => volume.created)) return;
-  for (const [pool, mib] of taken(state, host.id)) {
+  for (const [pool, mib] of usedMibByPool(state, host.id)) {
     const capacity = poolCapacity(host, pool);
     if (!vmVolumes(vm).some((volume) => volume.pool === pool && !volume.created)) continue;
     if (capacity === undefined || mib > capacity) {
@@ -133,7 +136,7 @@ export function checkVolumes(state: ClusterState, found: string[]): void {
     if (moving !== undefined && state.host(moving.targetId) === undefined) {
       found.push(`volume ${volume.uid} is moving to unknown host ${moving.targetId}`);
     }
-    checkOne(volume, `former ${volume.formerVm}`, state.index, found);
+    checkVolume(volume, `former ${volume.formerVm}`, state.index, found);
     if (volume.uid <= before) found.push(`volume ${volume.uid} is listed after ${before}`);
     before = volume.uid;
     count += 1;

@@ -1,4 +1,4 @@
-/** Volumes, with and without a VM. */
+/** Registers the commands, rules and invariants of volumes, with and without a VM. */
 
 import { kind } from '../kind.ts';
 import { applyVolumeAttach, applyVolumeCreate, applyVolumeDetach } from './attach.ts';
@@ -19,7 +19,6 @@ import {
   applyVolumesCreated,
 } from './volume.ts';
 
-/** Volumes, with and without a VM. */
 export const VOLUME = kind({
   commands: VOLUME_COMMANDS,
   rules: {

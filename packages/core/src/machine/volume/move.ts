@@ -84,7 +84,7 @@ export function applyVolumeMove(tx: Transaction, command: VolumeCommand<'volumeM
 }
 
 /** Cancels a move. The volume stays where it is. */
-function giveUp(tx: Transaction, volume: StoredVolume, { targetId }: VolumeMove, why: string): void {
+function failMove(tx: Transaction, volume: StoredVolume, { targetId }: VolumeMove, why: string): void {
   const { moving: _, ...rest } = volume;
   tx.put({ ...rest, moveFailure: { hostId: targetId, message: why.slice(0, 256), atMs: tx.atMs } });
   tx.event(about(volume.uid), 'MoveCancelled', `stays on ${volume.place?.host ?? 'its host'}: ${why}`, 'warning');
@@ -108,12 +108,12 @@ export function giveUpVolumeMoves(tx: Transaction, host: Host): void {
   for (const volume of [...tx.state.table('volume').all()]) {
     const { moving, place } = volume;
     if (moving === undefined || (moving.targetId !== host.id && place?.hostId !== host.id)) continue;
-    giveUp(tx, volume, moving, `host ${host.name} has left the cluster`);
+    failMove(tx, volume, moving, `host ${host.name} has left the cluster`);
   }
 }
 
-/** The volume that is on exactly this move; undefined when it is not. */
-function withMove(
+/** Finds the volume and move that a report is about; undefined if the volume is no longer on exactly that move. */
+function findMove(
   state: ClusterState,
   { uid, index, hostId }: { uid: string; index: number; hostId: number },
 ): { volume: StoredVolume; move: VolumeMove } | undefined {
@@ -125,7 +125,7 @@ function withMove(
 
 /** `volumeMoveCopying`. */
 export function applyVolumeMoveCopying(tx: Transaction, command: VolumeCommand<'volumeMoveCopying'>): Verdict {
-  const found = withMove(tx.state, command);
+  const found = findMove(tx.state, command);
   if (found === undefined) return unchanged();
   const { problem: _, ...move } = found.move;
   const { copiedBytes, problem } = command;
@@ -138,14 +138,14 @@ export function applyVolumeMoveCopying(tx: Transaction, command: VolumeCommand<'
 
 /** `volumeMoveCopied`. */
 export function applyVolumeMoveCopied(tx: Transaction, command: VolumeCommand<'volumeMoveCopied'>): Verdict {
-  const found = withMove(tx.state, command);
+  const found = findMove(tx.state, command);
   // The move was cancelled in the meantime, so the copy is useless.
   if (found === undefined) return unchanged();
   const { volume, move } = found;
   const target = tx.state.host(command.hostId);
   if (target === undefined) return notFound('host', String(command.hostId), 'it is no member');
   const stay = (why: string): Verdict => {
-    giveUp(tx, volume, move, why);
+    failMove(tx, volume, move, why);
     return done();
   };
   if (command.failure !== undefined) return stay(`${target.name} cannot copy it: ${command.failure}`);

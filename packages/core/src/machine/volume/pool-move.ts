@@ -1,6 +1,6 @@
 /**
- * Moves a volume to another pool of its host. The host copies it, asks for leave to switch, and switches with one rename on
- * its disk. The log follows that rename. docs/internals/decisions/pool-moves.md has the reasons.
+ * Moves a volume to another pool of its host. The host copies it, asks for permission to switch, and switches with one
+ * rename on its disk. The log then records that rename. docs/internals/decisions/pool-moves.md has the reasons.
  */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host/host.ts';
@@ -23,12 +23,12 @@ import { notStoppedRefusal } from './quiet.ts';
 import { roomProblem, shortage } from './room.ts';
 import { unknownVolume, volumeOf } from './volume-of.ts';
 
-/** A move fails after so many switches that did not happen. */
+/** A move fails after this many permitted switches that did not happen. */
 const SWITCHES_MAX = 3;
 
 type Changes = Partial<Pick<VmVolume, 'pool' | 'place' | 'poolMove' | 'poolMoveFailure'>>;
 
-/** Stores a volume with these changes. Its move and the failure of its last one end, unless `changes` has them. */
+/** Stores a volume with these changes. `poolMove` and `poolMoveFailure` are cleared, unless `changes` has them. */
 function put(tx: Transaction, { volume, vm }: OwnedVolume, changes: Changes): void {
   const changed = <T extends VmVolume>(before: T): T => {
     const next = { ...before };
@@ -40,7 +40,13 @@ function put(tx: Transaction, { volume, vm }: OwnedVolume, changes: Changes): vo
   else if ('kind' in volume) tx.put(changed(volume));
 }
 
-function tell(tx: Transaction, { uid, name }: VmVolume, reason: string, what: string, level?: 'warning'): void {
+function addVolumeEvent(
+  tx: Transaction,
+  { uid, name }: VmVolume,
+  reason: string,
+  what: string,
+  level?: 'warning',
+): void {
   tx.event({ kind: 'volume', name: uid }, reason, `${name} ${what}`, level);
 }
 
@@ -75,7 +81,7 @@ function volumeProblem(state: ClusterState, { volume, vm }: OwnedVolume, host: H
   if (volume.origin !== undefined || jobFilling(state, uid) !== undefined) return 'it is being restored: wait for that';
   if (volume.growing === true) return 'it is growing: wait for that';
   if (!host.reachable) return `its host ${host.name} is unreachable: bring that back first`;
-  // The record of that copy has no pool of its own.
+  // The old copy from a move between hosts must go first, because its record does not name a pool of its own.
   if (former !== undefined && state.host(former.hostId) !== undefined) {
     const wayOut = vm?.power === 'stopped' ? `first run \`n3xctl vm start ${vm.name} --wait\`` : 'wait for that';
     return `${former.host} has not deleted its old copy yet: ${wayOut}`;
@@ -83,7 +89,10 @@ function volumeProblem(state: ClusterState, { volume, vm }: OwnedVolume, host: H
   return foundInUseProblem(state, host.id, uid, vm?.name) ?? (vm && vmProblem(state, vm, volume));
 }
 
-/** Why the replicas of a VM keep its volume out of a pool. Without a limit of loss, the answer only warns of their end. */
+/**
+ * Why the replicas of a VM prevent its volume from moving to a pool. Without `--max-loss`, a move that would end
+ * replication is allowed, and only gets a warning.
+ */
 function replicaProblem(state: ClusterState, vm: Vm, host: Host, needed: Pick<VmVolume, 'pool' | 'sizeMib'>) {
   const { pool } = needed;
   const holds = (other: Host): boolean =>
@@ -133,7 +142,7 @@ export function applyVolumePoolMove(tx: Transaction, { uid, pool }: VolumeComman
   const problem = targetProblem(state, found, host, pool) ?? volumeProblem(state, found, host);
   if (problem !== undefined) return refuse(problem);
   put(tx, found, { poolMove: { index: tx.index, pool, step: 'copy' } });
-  tell(tx, volume, 'Moving', `is copied from the pool ${volume.pool} to ${pool} on ${host.name}`);
+  addVolumeEvent(tx, volume, 'Moving', `is copied from the pool ${volume.pool} to ${pool} on ${host.name}`);
   return done();
 }
 
@@ -143,7 +152,7 @@ export function cancelPoolMove(tx: Transaction, found: OwnedVolume, { pool, step
   const { uid, name, place } = volume;
   if (step === 'copy' || place === undefined) {
     put(tx, found, {});
-    tell(tx, volume, 'MoveCancelled', `stays in the pool ${volume.pool}, as requested`);
+    addVolumeEvent(tx, volume, 'MoveCancelled', `stays in the pool ${volume.pool}, as requested`);
     return done();
   }
   const host = tx.state.host(place.hostId);
@@ -153,7 +162,7 @@ export function cancelPoolMove(tx: Transaction, found: OwnedVolume, { pool, step
   }
   // If the pool comes back, its image must not count as newer.
   put(tx, found, { place: { ...place, move: tx.index } });
-  tell(
+  addVolumeEvent(
     tx,
     volume,
     'MoveCancelled',
@@ -165,11 +174,14 @@ export function cancelPoolMove(tx: Transaction, found: OwnedVolume, { pool, step
 
 function fail(tx: Transaction, found: OwnedVolume, { pool }: PoolMove, why = 'its host has given up'): Verdict {
   put(tx, found, { poolMoveFailure: { pool, message: why } });
-  tell(tx, found.volume, 'MoveCancelled', `stays in the pool ${found.volume.pool}: ${why}`, 'warning');
+  addVolumeEvent(tx, found.volume, 'MoveCancelled', `stays in the pool ${found.volume.pool}: ${why}`, 'warning');
   return done();
 }
 
-/** `volumePoolMoved`. The disk decides, also about a move that a recovery has lost. */
+/**
+ * `volumePoolMoved`. The host's disk is authoritative, so this also accepts a move that a recovery has lost from the
+ * log.
+ */
 export function applyVolumePoolMoved(tx: Transaction, command: VolumeCommand<'volumePoolMoved'>): Verdict {
   const { hostId, index, pool } = command;
   const found = volumeOf(tx.state, command.uid);
@@ -177,11 +189,14 @@ export function applyVolumePoolMoved(tx: Transaction, command: VolumeCommand<'vo
     return unchanged();
   const { volume } = found;
   put(tx, found, { pool, place: { ...found.volume.place, move: index } });
-  tell(tx, volume, 'Moved', `is in the pool ${pool}, and no longer in ${volume.pool}`);
+  addVolumeEvent(tx, volume, 'Moved', `is in the pool ${pool}, and no longer in ${volume.pool}`);
   return done();
 }
 
-/** Whether an image on the host of a volume has come to another pool than the state knows. `nowIndex` is that of the state. */
+/**
+ * Whether an image that a host has found shows that the volume has moved to a pool other than the recorded one.
+ * `nowIndex` is the index of the state.
+ */
 export function hasArrived(
   { pool, place, created, origin, mirror }: VmVolume,
   image: { readonly pool: string; readonly move?: number | undefined },
@@ -201,7 +216,7 @@ export function applyVolumePoolCopy(tx: Transaction, command: VolumeCommand<'vol
   if (move.step !== (news === 'unswitched' ? 'switch' : 'copy')) return unchanged();
   const switches = (move.switches ?? 0) + 1;
   if (news === 'failed' || (news === 'unswitched' && switches >= SWITCHES_MAX)) return fail(tx, found, move, failure);
-  // A new index voids the copy, and all reports about it.
+  // A new index invalidates the copy, and all reports about it.
   if (news === 'unswitched') put(tx, found, { poolMove: { index: tx.index, pool: move.pool, step: 'copy', switches } });
   else if (news === 'whole') put(tx, found, { poolMove: { ...move, step: 'switch' } });
   else put(tx, found, { poolMove: { ...move, copiedBytes: copiedBytes ?? 0 } });

@@ -1,4 +1,4 @@
-/** Decides from the log whether anything of a VM may be writing to its volumes. */
+/** Decides from the log whether a process of a VM may be writing to its volumes. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { requestedGeneration, type Vm, type VmPhase, vmVolumes } from '../../model/vm/vm.ts';
@@ -72,9 +72,12 @@ export function notStoppedRefusal(state: ClusterState, vm: Vm, deed: string): Ve
 }
 
 /**
- * Whether the host of a VM confirmed its stop before it fell silent. That still holds: the host starts the VM only for a
- * later entry, and this state has none. Alone, it acts only on a state with every order that it has followed. But a
- * recovery may have lost such an entry, so the word of a host that has not returned from one does not count.
+ * Whether the VM's host confirmed its stop before it became unreachable. That confirmation still holds: the host starts
+ * the VM only for a later entry, and this state has none. While cut off, the host acts only on a state that includes
+ * every order it has followed.
+ *
+ * But a recovery may have lost such an entry, so the confirmation does not count if the host has not rejoined since a
+ * recovery.
  */
 export function isStoppedOnSilentHost(state: ClusterState, vm: Vm): boolean {
   const host = state.host(vm.assignment?.hostId);

@@ -1,4 +1,7 @@
-/** Lets volumes follow their mount points into a build with other paths. The host has refused the build if they must not. */
+/**
+ * Keeps volumes with their mount points when a new build changes the host path behind a mount point. Where that is not
+ * allowed, the host has already refused the build.
+ */
 
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { nextPlaceOf } from '../../model/volume/renamed-places.ts';
@@ -7,7 +10,7 @@ import { aboutVm } from '../about.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { declarationOf } from './declared.ts';
 
-/** Stores the VM with each volume at its place in the installed build. */
+/** Reassigns each volume to the path that the installed build has for its mount point, and stores the VM. */
 export function updateMountPoints(tx: Transaction, vm: Vm): Vm {
   const places = vm.status.evaluated?.places ?? [];
   let next = vm;
@@ -24,7 +27,7 @@ export function updateMountPoints(tx: Transaction, vm: Vm): Vm {
   return next === vm ? vm : tx.put(next);
 }
 
-/** Stores a VM without its `detachedPaths` once its guest has run. */
+/** Clears a VM's `detachedPaths` once its guest has run, and stores the VM. */
 export function forgetDetached(tx: Transaction, vm: Vm): Vm {
   const { detachedPaths, ...rest } = vm;
   return detachedPaths === undefined || vm.status.pid === undefined ? vm : tx.put(rest);

@@ -1,4 +1,7 @@
-/** Whether the pools of a host have room for more volumes, and how much of it snapshots must leave to the volumes. */
+/**
+ * Computes the free space in the pools of a host: whether more volumes fit, and how much space snapshots must leave for
+ * the volumes.
+ */
 
 import type { Host } from '../../model/host/host.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
@@ -13,7 +16,7 @@ import { unusedText } from './unused-text.ts';
 
 const MIB = 1_048_576;
 
-/** A volume, or a change of its size, that needs room. */
+/** The space that a volume, or its growth, needs in a pool. */
 interface Needed {
   readonly pool: string;
   readonly sizeMib: number;
@@ -36,7 +39,10 @@ export function freeMib({ indexes }: ClusterState, host: Host, pool: string): nu
   return capacity === undefined ? undefined : capacity - assignedMib(indexes, host, pool);
 }
 
-/** MiB of a pool that are assigned to some volumes without a VM, and empty. No guest can fill them. */
+/**
+ * Returns the MiB of empty space in those detached volumes of a pool that `counts` selects. No guest can fill that
+ * space.
+ */
 export function idleMib(
   state: ClusterState,
   host: Host,
@@ -51,7 +57,10 @@ export function idleMib(
   return mib;
 }
 
-/** Whether the empty part of a volume is unassigned. */
+/**
+ * Whether a volume counts only with the size of its data, so that its empty part is free for others. That is so for
+ * replaced volumes from command format 8 on.
+ */
 export function countsByData(state: ClusterState, volume: VmVolume | StoredVolume): boolean {
   return isSuperseded(volume) && inForce(state, 8);
 }
@@ -65,7 +74,10 @@ export function failureProblem(host: Host, volumes: readonly Pick<Needed, 'pool'
   return undefined;
 }
 
-/** Like {@link roomProblem}, but it ignores failed pools. `spareMib` is room of a pool that may be assigned again. */
+/**
+ * Like {@link roomProblem}, but it ignores failed pools. `spareMib` returns assigned space in a pool that may count as
+ * free.
+ */
 export function shortage(
   state: ClusterState,
   host: Host,
@@ -85,12 +97,12 @@ export function shortage(
   return undefined;
 }
 
-/** Why a host has no room for these volumes, as text to follow its name; undefined when it has. */
+/** Why a host has no space for these volumes, as text to follow its name; undefined when it has. */
 export function roomProblem(state: ClusterState, host: Host, volumes: readonly Needed[]): string | undefined {
   return failureProblem(host, volumes) ?? shortage(state, host, volumes);
 }
 
-/** The ways to get more room in a pool of a host. */
+/** Returns advice on how to get more space in a pool of a host. */
 export function moreRoomText({ name }: Host): string {
   return `move or delete other volumes of ${name}, or enlarge the pool or raise its \`overcommit\`, and restart n3xd there`;
 }
@@ -113,8 +125,8 @@ export function promisedMib(
   let size = 0;
   let used = 0;
   for (const volume of [...ofVms, ...stored]) {
-    // The driver keeps the room of a mirror, or Ceph has it.
     if (volume.poolMove?.pool === pool) size += volume.sizeMib;
+    // Skips mirrors, because the driver reserves their space, or Ceph holds them.
     if (volume.pool !== pool || volume.mirror !== undefined || isFilled(volume)) continue;
     size += volume.sizeMib;
     if (volume.place?.hostId === host.id) used += Math.min(volume.sizeMib, (volume.usedBytes ?? 0) / MIB);

@@ -3,7 +3,7 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { VolumeMirror } from '../../model/mirror/mirror.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
-import { mostRetained } from '../../model/snapshot/retention.ts';
+import { maxRetained } from '../../model/snapshot/retention.ts';
 import { SNAPSHOTS_MAX } from '../../model/snapshot/snapshot.ts';
 import { isMachineVolume } from '../../model/vm/boot-limits.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
@@ -28,7 +28,7 @@ type Changes = {
 };
 
 /** The volume with these fields changed. An undefined one is removed. */
-function changed<T extends VmVolume>(volume: T, changes: Changes): T {
+function withChanges<T extends VmVolume>(volume: T, changes: Changes): T {
   const next = { ...volume, ...changes, sizeMib: changes.sizeMib ?? volume.sizeMib };
   for (const key of ['growing', 'origin', 'madeFrom', 'problem', 'protection'] as const)
     if (next[key] === undefined) delete next[key];
@@ -36,12 +36,12 @@ function changed<T extends VmVolume>(volume: T, changes: Changes): T {
 }
 
 function withChanged(vm: Vm, uid: string, changes: Changes): Vm {
-  return { ...vm, volumes: vmVolumes(vm).map((one) => (one.uid === uid ? changed(one, changes) : one)) };
+  return { ...vm, volumes: vmVolumes(vm).map((one) => (one.uid === uid ? withChanges(one, changes) : one)) };
 }
 
-function change(tx: Transaction, { volume, vm }: OwnedVolume, changes: Changes): void {
+function putChanges(tx: Transaction, { volume, vm }: OwnedVolume, changes: Changes): void {
   if (vm !== undefined) tx.put(withChanged(vm, volume.uid, changes));
-  else if ('kind' in volume) tx.put(changed(volume, changes));
+  else if ('kind' in volume) tx.put(withChanges(volume, changes));
 }
 
 /** Why the quotas of its project do not let a volume change. `what` completes the message, as in `get 2G for data`. */
@@ -53,11 +53,11 @@ function overQuota(
 ): Verdict | undefined {
   if (vm !== undefined) return quotaRefusal(state, vm, withChanged(vm, volume.uid, changes), what);
   if (!('formerVm' in volume)) return undefined;
-  const growth = { before: [volume], after: [changed(volume, changes)] };
+  const growth = { before: [volume], after: [withChanges(volume, changes)] };
   return dataRefusal(state, volume.formerVm, `volume ${volume.uid} cannot ${what}`, growth);
 }
 
-/** Only an open device grows, and on DRBD only together with its peer. */
+/** Why a mirrored volume cannot grow now. Only an open device can grow, and on DRBD only together with its peer. */
 function mirrorGrowProblem(
   state: ClusterState,
   { peer }: VolumeMirror,
@@ -110,7 +110,7 @@ export function applyVolumeGrow(tx: Transaction, { uid, sizeMib }: VolumeCommand
     return no(ERROR_CODES.refused, `volume ${volume.name} cannot get ${size}: ${problem}`, { uid });
   const over = overQuota(tx.state, found, { sizeMib }, `get ${size} for ${volume.name}`);
   if (over !== undefined) return over;
-  change(tx, found, { sizeMib, growing: true });
+  putChanges(tx, found, { sizeMib, growing: true });
   const mirror = tx.state.table('mirror').get(volume.mirror?.name);
   if (mirror !== undefined) tx.put({ ...mirror, sizeMib });
   const message = `${volume.name} grows from ${formatSizeMib(volume.sizeMib)} to ${size}`;
@@ -118,7 +118,11 @@ export function applyVolumeGrow(tx: Transaction, { uid, sizeMib }: VolumeCommand
   return done();
 }
 
-function setProblem(state: ClusterState, { volume, vm }: OwnedVolume, changes: ProtectionChanges): string | undefined {
+function settingsProblem(
+  state: ClusterState,
+  { volume, vm }: OwnedVolume,
+  changes: ProtectionChanges,
+): string | undefined {
   const { replicateSeconds, snapshotSeconds, retention } = changes;
   if (changes.backup === false && isMachineVolume(volume))
     return 'it is small, and a restored guest may not boot without it, so every backup has it';
@@ -128,7 +132,7 @@ function setProblem(state: ClusterState, { volume, vm }: OwnedVolume, changes: P
   const replicates = (replicateSeconds ?? 0) > 0;
   if (replicates && vm === undefined) return 'only volumes of a VM are replicated: attach it first';
   if (replicates && vm?.spec.disposable === true) return `VM ${vm.name} is disposable, so its data is not kept`;
-  const keeps = mostRetained(retention ?? {});
+  const keeps = maxRetained(retention ?? {});
   if (keeps >= SNAPSHOTS_MAX) return `that keeps up to ${keeps} snapshots, and a volume can have ${SNAPSHOTS_MAX - 1}`;
   const taken = replicates && vm !== undefined ? vmVolumes(vm) : (snapshotSeconds ?? 0) > 0 ? [volume] : [];
   return taken.map((one) => (one.created ? poolProblem(state, one, vm !== undefined) : undefined)).find(Boolean);
@@ -143,13 +147,13 @@ export function applyVolumeSet(tx: Transaction, { uid, changes }: VolumeCommand<
   const merged = Object.entries({ ...volume.protection, ...Object.fromEntries(given) });
   const next: Protection = protectionSchema.parse(Object.fromEntries(merged.filter(([, value]) => value !== null)));
   if (same(next, volume.protection ?? {})) return unchanged();
-  const problem = setProblem(tx.state, found, changes);
+  const problem = settingsProblem(tx.state, found, changes);
   if (problem !== undefined)
     return no(ERROR_CODES.refused, `volume ${volume.name} cannot get these settings: ${problem}`, { uid });
   const protection = Object.keys(next).length === 0 ? undefined : next;
   const over = overQuota(tx.state, found, { protection }, `keep that many snapshots of ${volume.name}`);
   if (over !== undefined) return over;
-  change(tx, found, { protection });
+  putChanges(tx, found, { protection });
   tx.event(
     { kind: 'volume', name: uid },
     'SettingsChanged',
@@ -162,7 +166,7 @@ export function applyVolumeSet(tx: Transaction, { uid, changes }: VolumeCommand<
 function noteProblem(tx: Transaction, found: OwnedVolume, verb: string, problem: string): Verdict {
   const { uid, name, place, problem: before } = found.volume;
   if (before === problem) return unchanged();
-  change(tx, found, { problem });
+  putChanges(tx, found, { problem });
   const message = `${place?.host} cannot ${verb} ${name}, and keeps trying: ${problem}`;
   if (before === undefined) tx.event({ kind: 'volume', name: uid }, 'VolumeFailed', message, 'warning');
   return done();
@@ -175,23 +179,23 @@ export function applyVolumeRestored(tx: Transaction, command: VolumeCommand<'vol
   const verb = found.volume.origin.type === 'empty' ? 'create' : 'restore';
   if (command.problem !== undefined) return noteProblem(tx, found, verb, command.problem);
   const madeFrom = inForce(tx.state, 6) ? sourceOf(tx.state, found) : undefined;
-  change(tx, found, { origin: undefined, madeFrom, problem: undefined });
+  putChanges(tx, found, { origin: undefined, madeFrom, problem: undefined });
   return done();
 }
 
-/** `volumeGrown`. An image that is larger than the log knows gives the volume its size. */
+/** `volumeGrown`. If the image is larger than the log knows, the volume takes on the image's size. */
 export function applyVolumeGrown(tx: Transaction, command: VolumeCommand<'volumeGrown'>): Verdict {
   const found = volumeOf(tx.state, command.uid);
   if (found?.volume.place?.hostId !== command.hostId) return unchanged();
   const { uid, sizeMib } = command;
   if (sizeMib > found.volume.sizeMib && command.problem === undefined) {
-    change(tx, found, { sizeMib, growing: undefined, problem: undefined });
+    putChanges(tx, found, { sizeMib, growing: undefined, problem: undefined });
     const message = `${found.volume.name} has ${formatSizeMib(sizeMib)} on its disk, and not ${formatSizeMib(found.volume.sizeMib)}`;
     tx.event({ kind: 'volume', name: uid }, 'SizeFound', message);
     return done();
   }
   if (found.volume.growing !== true || found.volume.sizeMib !== sizeMib) return unchanged();
   if (command.problem !== undefined) return noteProblem(tx, found, 'grow', command.problem);
-  change(tx, found, { growing: undefined, problem: undefined });
+  putChanges(tx, found, { growing: undefined, problem: undefined });
   return done();
 }

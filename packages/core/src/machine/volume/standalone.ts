@@ -1,4 +1,6 @@
-/** Creates volumes without a VM. Such a volume has its room from the start, and its host makes the image. */
+/**
+ * Creates volumes without a VM. Such a volume has its space reserved from the start, and its host creates the image.
+ */
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host/host.ts';

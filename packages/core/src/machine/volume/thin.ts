@@ -1,6 +1,6 @@
 /**
- * A restore must bring data back on a smaller machine too. So volumes whose sizes do not fit into a pool may still go there
- * if their data does. The pool is then overcommitted, and takes no further volumes.
+ * Lets restores overcommit a pool, because a restore must bring data back on a smaller machine too. Volumes whose sizes
+ * do not fit into a pool may still go there if their data does. The pool then takes no further volumes.
  */
 import type { Host } from '../../model/host/host.ts';
 import { poolEngine } from '../../model/mirror/mirror.ts';

@@ -1,6 +1,7 @@
 /**
- * Takes the existing images and shares of a VM over as volumes, and gives them back. The host stops the guest, and makes the
- * data available in its new form. The old form stays valid until one entry ends the transfer, so a failure changes nothing.
+ * A transfer converts a VM's existing disk images and shares (its "places") into managed volumes (`adopt`), or converts
+ * those volumes back (`release`). The host stops the guest, and makes the data available in its new form. The old form
+ * stays valid until one log entry ends the transfer, so a failure changes nothing.
  */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host/host.ts';
@@ -21,9 +22,9 @@ import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import { withHome } from '../vm/data-places.ts';
 import { unknownVm } from '../vm/vm.ts';
 import type { VolumeCommand } from './commands.ts';
-import { declaredProblem, draftDeclared, leastShareMib, type SizedPlace } from './declared.ts';
+import { declaredProblem, draftDeclared, minShareMib, type SizedPlace } from './declared.ts';
 import { changingPool } from './volume-of.ts';
-import { letGo, withVolumes } from './volumes.ts';
+import { detachOrDelete, withVolumes } from './volumes.ts';
 
 /** The host of a VM whose data can be transferred now, or why there is none. */
 function idleHost(state: ClusterState, vm: Vm): Host | string {
@@ -40,7 +41,10 @@ function idleHost(state: ClusterState, vm: Vm): Host | string {
   return volumesDifferProblem(vm) ?? host;
 }
 
-/** The places that `volume adopt` takes: the named ones, or all that can be taken. Else why it cannot. */
+/**
+ * Returns the places that `volume adopt` converts into volumes: the named ones, or else all that can be converted.
+ * Returns a string with the reason if the request must be refused.
+ */
 export function placesToAdopt(vm: Vm, named?: readonly string[]): DataPlace[] | string {
   if (vm.spec.disposable === true) return `it is disposable: first run \`n3xctl vm update ${vm.name} --no-disposable\``;
   const all = placesOf(vm);
@@ -53,12 +57,13 @@ export function placesToAdopt(vm: Vm, named?: readonly string[]): DataPlace[] | 
   if (missing !== undefined) return `it has no image or share ${missing}: \`n3xctl vm show ${vm.name}\` lists them`;
   const asked = bindingPlaces(vm).filter((place) => named?.some((name) => isCalled(place, name)) ?? true);
   const possible = asked.filter((place) => volumeObstacle(place, all) === undefined);
-  const left = asked.find((place) => !possible.includes(place));
+  const blocked = asked.find((place) => !possible.includes(place));
   const hasResult = named === undefined && possible.length + declaredVolumes(vm).length > 0;
-  if (left === undefined || hasResult) return possible;
-  return `${dataPlaceText(left)} ${volumeObstacle(left, all)}. Change that in its configuration, or, ${placeAdvice(vm, left)}`;
+  if (blocked === undefined || hasResult) return possible;
+  return `${dataPlaceText(blocked)} ${volumeObstacle(blocked, all)}. Change that in its configuration, or, ${placeAdvice(vm, blocked)}`;
 }
 
+/** Starts a transfer of `volumes`, by recording it on the VM for its host to carry out. */
 function begin(tx: Transaction, vm: Vm, type: VolumeTransfer['type'], volumes: readonly VmVolume[]): Verdict {
   const { transferFailure: _, ...rest } = vm;
   const volumeTransfer = { type, index: tx.index, volumes: volumes.map(({ uid }) => uid) };
@@ -74,7 +79,7 @@ export function adoptionRefusalText(name: string, why: string): string {
   return `the data of VM ${name} cannot become volumes: ${why}`;
 }
 
-/** `vmAdoptVolumes`. */
+/** Applies `vmAdoptVolumes`: adds a volume for each requested place, and starts the transfer. */
 export function applyVmAdoptVolumes(tx: Transaction, command: VolumeCommand<'vmAdoptVolumes'>): Verdict {
   const { name, shareMib } = command;
   const vm = tx.state.vm(name);
@@ -88,18 +93,19 @@ export function applyVmAdoptVolumes(tx: Transaction, command: VolumeCommand<'vmA
   if (typeof places === 'string') return refuse(places);
   if (places.length === 0) return unchanged();
   const sized = places.map((place): SizedPlace => ({ place, mib: sizes.get(place.path) ?? 1 }));
-  const large = sized.find(({ place, mib }) => place.type === 'share' && leastShareMib(mib) > (shareMib ?? Infinity));
+  const large = sized.find(({ place, mib }) => place.type === 'share' && minShareMib(mib) > (shareMib ?? Infinity));
   if (large !== undefined)
-    return refuse(
-      `${dataPlaceText(large.place)} needs a --size of at least ${formatSizeMib(leastShareMib(large.mib))}`,
-    );
+    return refuse(`${dataPlaceText(large.place)} needs a --size of at least ${formatSizeMib(minShareMib(large.mib))}`);
   const added = draftDeclared(tx, vm, host, sized, command);
   const problem = declaredProblem(tx.state, vm, host, added);
   if (problem !== undefined) return refuse(problem);
   return begin(tx, { ...vm, volumes: [...vmVolumes(vm), ...added] }, 'adopt', added);
 }
 
-/** Begins to give the declared volumes of a VM back, as the first half of its release. */
+/**
+ * Starts the transfer that turns a VM's declared volumes (those that serve its places) back into files in its
+ * directory. This is the first half of releasing the VM.
+ */
 export function releaseDeclared(tx: Transaction, vm: Vm): Verdict {
   const { name } = vm;
   if (vm.volumeTransfer?.type === 'release') return unchanged({ transfer: vm.volumeTransfer.index });
@@ -116,10 +122,10 @@ export function releaseDeclared(tx: Transaction, vm: Vm): Verdict {
 function endTransfer(tx: Transaction, vm: Vm, failure?: string): void {
   const { volumeTransfer: transfer, ...rest } = vm;
   if (transfer === undefined) return;
-  const own = vmVolumes(vm).filter(({ uid }) => transfer.volumes.includes(uid));
+  const transferred = vmVolumes(vm).filter(({ uid }) => transfer.volumes.includes(uid));
   const keepsVolumes = (transfer.type === 'adopt') === (failure === undefined);
   const volumes = vmVolumes(vm).flatMap((one) => {
-    if (!own.includes(one)) return one;
+    if (!transferred.includes(one)) return one;
     return keepsVolumes ? { ...one, created: true } : [];
   });
   const failed = failure !== undefined && { transferFailure: { index: transfer.index, message: failure } };
@@ -127,15 +133,15 @@ function endTransfer(tx: Transaction, vm: Vm, failure?: string): void {
   // Once nothing depends on the adopted directory, its host may build the VM like any other.
   const { adoptedAt: _, ...ordinary } = next;
   tx.put(isHostBound(next) ? next : ordinary);
-  if (!keepsVolumes) for (const volume of own) letGo(tx, vm, volume, false);
+  if (!keepsVolumes) for (const volume of transferred) detachOrDelete(tx, vm, volume, false);
   const about = aboutVm(vm.name);
-  const names = own.map((one) => one.name).join(', ');
+  const names = transferred.map((one) => one.name).join(', ');
   if (failure !== undefined) tx.event(about, 'TransferFailed', `its data stays as it was: ${failure}`, 'warning');
   else if (keepsVolumes) tx.event(about, 'VolumesAdopted', `its data is in the volumes ${names} now`);
   else tx.event(about, 'VolumesReleased', `the data of ${names} is in its directory again`);
 }
 
-/** `vmVolumesTransferred`. */
+/** Applies `vmVolumesTransferred`, the host's report that a transfer has succeeded or failed. */
 export function applyVmVolumesTransferred(tx: Transaction, command: VolumeCommand<'vmVolumesTransferred'>): Verdict {
   const vm = tx.state.vm(command.name);
   if (vm?.volumeTransfer?.index !== command.index || vm.assignment?.hostId !== command.hostId) return unchanged();

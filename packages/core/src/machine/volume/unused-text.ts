@@ -6,17 +6,21 @@ import type { UnusedImage } from '../state/unused-data.ts';
 /** Maximum number of volumes that are named. */
 const NAMED = 4;
 
-function takes(images: readonly UnusedImage[], type: UnusedImage['type']): string | undefined {
+/** Formats the total size and the first uids of the images of one type. Returns undefined if there are none. */
+function usageText(images: readonly UnusedImage[], type: UnusedImage['type']): string | undefined {
   const some = images.filter((image) => image.type === type);
   const mib = some.reduce((sum, { dataMib }) => sum + dataMib, 0);
   const uids = some.map(({ uid }) => uid);
   return some.length === 0 ? undefined : `${roughSizeMib(mib)} (${firstFew(uids, NAMED)})`;
 }
 
-/** Text to follow the pool's name. Empty if there is no such data. */
+/**
+ * Returns a clause about the unused images, to append to a message about their pool. It is empty if there are none to
+ * mention.
+ */
 export function unusedText(images: readonly UnusedImage[]): string {
-  const replaced = takes(images, 'replaced');
-  const old = takes(images, 'oldCopy');
+  const replaced = usageText(images, 'replaced');
+  const old = usageText(images, 'oldCopy');
   const parts = [
     replaced && `replaced volumes take ${replaced} until \`n3xctl volume prune\``,
     old && `old copies of moved volumes take ${old} until their VMs have run`,

@@ -15,7 +15,10 @@ export function volumeOf(
   return volume === undefined ? undefined : { volume, vm };
 }
 
-/** The volume of a VM that is on its way to another pool. A host that has left the cluster moves nothing. */
+/**
+ * Returns the VM's volume that is moving to another pool, if any. A volume on a host that has left the cluster does not
+ * count.
+ */
 export function changingPool(state: ClusterState, { volumes }: Pick<Vm, 'volumes'>): VmVolume | undefined {
   return volumes?.find(({ poolMove, place }) => poolMove !== undefined && state.host(place?.hostId) !== undefined);
 }

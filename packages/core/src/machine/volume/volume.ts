@@ -96,7 +96,7 @@ export function applyVmDataFound(tx: Transaction, { hostId, name, uid }: VolumeC
   return done();
 }
 
-/** Records that the old copy of a moved volume is gone. */
+/** Records that the old copy of a moved volume (its field `former`) has been removed. */
 function forgetFormer(tx: Transaction, uid: string): Verdict {
   const found = volumeOf(tx.state, uid);
   const stored = tx.state.table('volume').get(uid);
@@ -120,7 +120,7 @@ function forgetFormer(tx: Transaction, uid: string): Verdict {
   return done();
 }
 
-/** `volumeRemoved`. */
+/** Applies `volumeRemoved`, a host's report that it has removed a volume's image or the old copy of a moved volume. */
 export function applyVolumeRemoved(tx: Transaction, command: VolumeCommand<'volumeRemoved'>): Verdict {
   if (volumeOf(tx.state, command.uid)?.volume.former?.hostId === command.hostId) return forgetFormer(tx, command.uid);
   const volume = tx.state.table('volume').get(command.uid);
@@ -137,7 +137,10 @@ export function applyVolumeRemoved(tx: Transaction, command: VolumeCommand<'volu
   return done();
 }
 
-/** `volumeDelete`. */
+/**
+ * Applies `volumeDelete`: marks a volume without a VM for removal by its host. If it has no host, the record is deleted
+ * at once.
+ */
 export function applyVolumeDelete(tx: Transaction, command: VolumeCommand<'volumeDelete'>): Verdict {
   const { uid } = command;
   const found = volumeOf(tx.state, uid);
@@ -152,7 +155,8 @@ export function applyVolumeDelete(tx: Transaction, command: VolumeCommand<'volum
   const inUse = foundInUseProblem(tx.state, volume.place?.hostId ?? 0, uid);
   if (inUse !== undefined) return no(ERROR_CODES.refused, inUse, { uid });
   const isGone = volume.place === undefined || tx.state.host(volume.place.hostId) === undefined;
-  // A host that was removed meanwhile will never report that it has deleted the image.
+  // A host that was removed meanwhile will never report that it has deleted the image, so a repeated request deletes
+  // the record. Before command format 6, a repeated request changed nothing.
   if (volume.deleting === true && !(isGone && inForce(tx.state, 6))) return unchanged();
   const { moving: _, ...rest } = volume;
   if (isGone) tx.delete(volume);
@@ -174,30 +178,36 @@ function recreateRefusal(tx: Transaction, vm: Vm, names: ReadonlySet<string>): V
   return notStoppedRefusal(tx.state, vm, 'recreated') ?? cloningRefusal(tx.state, vm);
 }
 
-/** `volumeRecreate`. The old volumes stay, without a VM, so that the data is still there if somebody finds it again. */
+/**
+ * Applies `volumeRecreate`: replaces a VM's volumes with fresh ones. The old volumes are kept without a VM, in case
+ * their data can still be recovered.
+ */
 export function applyVolumeRecreate(tx: Transaction, command: VolumeCommand<'volumeRecreate'>): Verdict {
   const vm = tx.state.vm(command.name);
   if (vm === undefined) return notFound('VM', command.name, '`n3xctl vm list` shows those that do');
-  const late = overtaken('VM', vm, command.ifModifiedIndex);
-  if (late !== undefined) return late;
+  const conflict = overtaken('VM', vm, command.ifModifiedIndex);
+  if (conflict !== undefined) return conflict;
   const names = new Set(command.volumes ?? []);
   const refusal = recreateRefusal(tx, vm, names);
   if (refusal !== undefined) return refusal;
   const { assignment, home: _home, ...rest } = vm;
   const host = assignment === null ? undefined : tx.state.host(assignment.hostId);
   const renewed: string[] = [];
-  const left: VmVolume[] = [];
+  const oldVolumes: VmVolume[] = [];
   const volumes = vmVolumes(vm).map((volume, position): VmVolume => {
     if (!volume.created || (names.size > 0 && !names.has(volume.name))) return volume;
     renewed.push(volume.name);
-    left.push(volume);
+    oldVolumes.push(volume);
     const place = host === undefined ? {} : { place: { hostId: host.id, host: host.name, since: tx.index } };
     return { ...emptied(volume, volumeUid(tx.index, position)), ...place };
   });
   if (renewed.length === 0 && vm.home === undefined) return unchanged();
   const failed = `VM ${vm.name} cannot get empty volumes beside its old ones`;
-  const over = dataRefusal(tx.state, vm.name, failed, { before: vmVolumes(vm), after: [...volumes, ...left] });
-  if (over !== undefined) return over;
+  const overQuota = dataRefusal(tx.state, vm.name, failed, {
+    before: vmVolumes(vm),
+    after: [...volumes, ...oldVolumes],
+  });
+  if (overQuota !== undefined) return overQuota;
   const images = startImages({ ...vm, volumes }).filter(
     ({ volume }) => volume !== undefined && renewed.includes(volume.name),
   );
@@ -213,7 +223,7 @@ export function applyVolumeRecreate(tx: Transaction, command: VolumeCommand<'vol
   } else {
     tx.put(withHome(tx.state, next));
   }
-  for (const { keep: _, ...volume } of left) {
+  for (const { keep: _, ...volume } of oldVolumes) {
     const successor = inForce(tx.state, 7) ? volumes.find(({ name }) => name === volume.name) : undefined;
     tx.put({
       ...volume,
@@ -224,7 +234,7 @@ export function applyVolumeRecreate(tx: Transaction, command: VolumeCommand<'vol
       modifiedIndex: tx.index,
     });
   }
-  const kept = left.map((volume) => `${volume.uid} ${placeText(volume)}`).join(', ');
+  const kept = oldVolumes.map((volume) => `${volume.uid} ${placeText(volume)}`).join(', ');
   tx.event(
     aboutVm(vm.name),
     'VolumesRecreated',

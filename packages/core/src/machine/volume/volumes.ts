@@ -86,8 +86,8 @@ export function emptied(volume: VmVolume, uid: string): VmVolume {
 }
 
 /**
- * A volume without a VM as the volume of one. If it was kept before, it will be kept again, unless the request says
- * otherwise.
+ * Converts a detached volume into a VM's volume with the requested name. The result is marked `keep`, so that it
+ * outlives the VM, unless the request says otherwise.
  */
 export function ownVolume(stored: StoredVolume, asked: Pick<Volume, 'name' | 'keep'>): VmVolume {
   const { kind: _k, formerVm: _f, modifiedIndex: _i, createdAtMs: _c, recreatedAs: _a, ...found } = stored;
@@ -95,8 +95,12 @@ export function ownVolume(stored: StoredVolume, asked: Pick<Volume, 'name' | 'ke
   return { ...renamed(volume, asked.name), ...(asked.keep === false ? {} : { keep: true }) };
 }
 
-/** Why no guest may fill a volume without a VM: the empty part of such volumes is assigned to others. */
-function lentProblem(state: ClusterState, volume: VmVolume | StoredVolume): string | undefined {
+/**
+ * Returns why a detached volume cannot be attached for lack of pool space, or undefined. The unwritten part of a
+ * detached volume may have been allocated to other volumes, so the pool may no longer have space for a guest to fill
+ * it.
+ */
+function overcommitProblem(state: ClusterState, volume: VmVolume | StoredVolume): string | undefined {
   const host = state.host(volume.place?.hostId);
   const free = host && freeMib(state, host, volume.pool);
   const empty = volume.sizeMib - usedMib(volume);
@@ -135,8 +139,8 @@ export function takeRefusal(
   }
   if (volume.fsType !== asked.fsType) return refuse(`its file system is ${volume.fsType}, not ${asked.fsType}`);
   if ((asked.pool ?? volume.pool) !== volume.pool) return refuse(`it is in the pool ${volume.pool}`);
-  const lent = lentProblem(state, volume);
-  return lent === undefined ? undefined : refuse(lent);
+  const overcommitted = overcommitProblem(state, volume);
+  return overcommitted === undefined ? undefined : refuse(overcommitted);
 }
 
 /** The volumes of a new VM. */
@@ -190,8 +194,8 @@ export function withVolumes(vm: Vm, volumes: VmVolume[]): Vm {
 }
 
 /**
- * The status for a VM whose volumes are newer than its evaluation. If that counted no disks, the next move would leave
- * the data of the new volumes behind.
+ * Returns `status` without its evaluated disk count, if that count is 0 although the VM has volumes. The evaluation
+ * then predates the volumes, and the next move would leave their data behind.
  */
 export function withoutOldDiskCount(state: ClusterState, vm: Vm, status: VmStatus): VmStatus {
   if (status.evaluated?.disks !== 0 || vmVolumes(vm).length === 0 || !inForce(state, 6)) return status;
@@ -199,8 +203,8 @@ export function withoutOldDiskCount(state: ClusterState, vm: Vm, status: VmStatu
   return { ...status, evaluated };
 }
 
-/** Stores a volume as one without a VM. */
-function stored(tx: Transaction, vm: Vm, volume: VmVolume, isKept: boolean): void {
+/** Stores a VM's volume as a detached volume, marked for deletion unless `isKept`. */
+function storeDetached(tx: Transaction, vm: Vm, volume: VmVolume, isKept: boolean): void {
   const { keep: _, ...fields } = volume;
   tx.put({
     ...fields,
@@ -213,14 +217,14 @@ function stored(tx: Transaction, vm: Vm, volume: VmVolume, isKept: boolean): voi
 }
 
 /** Separates a volume from its VM. A kept volume stays where it is; any other is deleted by the host that has it. */
-export function letGo(tx: Transaction, vm: Vm, volume: VmVolume, isKept: boolean): void {
+export function detachOrDelete(tx: Transaction, vm: Vm, volume: VmVolume, isKept: boolean): void {
   if (volume.place === undefined) return;
   const hasHost = tx.state.host(volume.place.hostId) !== undefined;
   // A host that has left cannot delete its volumes. A volume that was never created may still exist as an empty image.
-  if (volume.created ? isKept || hasHost : hasHost) stored(tx, vm, volume, volume.created && isKept);
+  if (volume.created ? isKept || hasHost : hasHost) storeDetached(tx, vm, volume, volume.created && isKept);
 }
 
-/** Whether it belongs to a clone whose source has not been copied. */
+/** Whether a volume belongs to a clone whose source snapshot has not been taken yet. */
 function lacksSnapshot(state: ClusterState, { origin }: VmVolume): boolean {
   const snapshot = origin?.type === 'snapshot' ? state.table('snapshot').get(origin.snapshot) : undefined;
   return snapshot?.purpose === 'clone' && snapshot.moment === undefined;
@@ -231,7 +235,7 @@ export function releaseVolumes(tx: Transaction, vm: Vm): void {
   for (const volume of vm.volumes ?? []) {
     // A volume that waits for a backup or a file has no data, and gets none without its VM.
     const isKept = volume.keep === true && volume.origin?.type !== 'outside' && !lacksSnapshot(tx.state, volume);
-    letGo(tx, vm, volume, isKept);
+    detachOrDelete(tx, vm, volume, isKept);
     if (!volume.created) continue;
     const fate = isKept ? `is kept ${placeText(volume)}` : `is deleted with VM ${vm.name}`;
     tx.event({ kind: 'volume', name: volume.uid }, isKept ? 'Kept' : 'Deleted', `${volume.name} ${fate}`);
@@ -247,20 +251,23 @@ export function isBackHome(state: ClusterState, { assignment, home }: Vm, host: 
 /** The VM with its volumes placed on its new host. Volumes that do not exist yet will be created there. */
 export function settleVolumes(tx: Transaction, vm: Vm, host: Host): Vm {
   const place = { hostId: host.id, host: host.name, since: tx.index };
-  const isUnknown = vm.spec.source.kind === 'flake' && vm.spec.disposable !== true;
+  const mayHaveHostData = vm.spec.source.kind === 'flake' && vm.spec.disposable !== true;
   const home = { hostId: host.id, host: host.name };
   const volumes = (vm.volumes ?? []).map((volume, position): VmVolume => {
     if (volume.created && volume.place?.hostId === host.id) return volume;
     if (!volume.created) return { ...volume, place };
     if (canTakeOver(volume, host)) return takeOver(tx, volume, host);
     assert(mayLoseData(vm), `the data of ${vm.name} may be left behind`);
-    letGo(tx, vm, volume, false);
+    detachOrDelete(tx, vm, volume, false);
     return { ...emptied(volume, volumeUid(tx.index, position)), place };
   });
-  return withHomeOn(withVolumes(isUnknown ? { ...vm, home } : vm, volumes), host);
+  return withHomeOn(withVolumes(mayHaveHostData ? { ...vm, home } : vm, volumes), host);
 }
 
-/** The data keeps its old form. The host deletes the volumes of an adoption, which no guest has written, as leftovers. */
+/**
+ * Returns the VM with its volume transfer, if any, marked as failed. The data keeps its old form. The volumes of an
+ * unfinished adoption, which no guest has written, are dropped, and the host deletes them as leftovers.
+ */
 function withoutTransfer(vm: Vm): Vm {
   if (vm.volumeTransfer === undefined) return vm;
   const { volumeTransfer, ...rest } = vm;

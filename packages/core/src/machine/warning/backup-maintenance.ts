@@ -1,4 +1,7 @@
-/** Whether the copies, checks and tests of a schedule are as asked. Lists and warnings take their answer from here. */
+/**
+ * Finds the maintenance tasks of a backup schedule (copies to other targets, checks and restore tests) that have failed
+ * or are overdue. Both lists and warnings use these results.
+ */
 import { firstFew } from '../../base/first-few.ts';
 import type { MaintenanceTask, Standing } from '../../model/backup/backup-maintenance.ts';
 import type { BackupSchedule } from '../../model/backup/backup-schedule.ts';
@@ -13,14 +16,15 @@ const VMS_NAMED = 5;
 const LATE = `more than ${OVERDUE_HOURS} hours late`;
 const JOBS = 'see `n3xctl backup job list`';
 
-/** Its message does not change with the time. */
+/** The code and message of a warning. The message does not change as time passes. */
 interface Problem {
   readonly code: WarningCode;
   readonly message: string;
 }
 
-type Judged = Omit<Standing, 'problem'> & { readonly problem: Problem | undefined };
-/** Whether a maintenance task is overdue, if it was last in order at one of these times. */
+/** A maintenance task with its problem, if it has one. */
+type TaskStatus = Omit<Standing, 'problem'> & { readonly problem: Problem | undefined };
+/** Whether a maintenance task is overdue, measured from the latest of `times` and the task's `sinceMs`. */
 type IsLate = (...times: number[]) => boolean;
 
 function copyProblem({ target, failed, behindIndex }: MaintenanceTask, isLate: IsLate): Problem | undefined {
@@ -36,10 +40,15 @@ function verifyProblem({ target, failed, passedAtMs = 0 }: MaintenanceTask, isLa
   return { code: 'BackupVerifyOverdue', message: `its check of ${target} is ${LATE}: ${JOBS}` };
 }
 
-function ofTests(state: ClusterState, schedule: BackupSchedule, isLate: IsLate): Omit<Judged, 'type' | 'target'> {
+/** Summarises a schedule's restore tests across its VMs: the oldest time of a pass, and any failed or overdue test. */
+function testStatus(
+  state: ClusterState,
+  schedule: BackupSchedule,
+  isLate: IsLate,
+): Omit<TaskStatus, 'type' | 'target'> {
   const tests = testedVms(state, schedule).map((vm) => ({ vm, ...scheduledOf(vm, schedule.name).test }));
   const passedAtMs = (tests.length > 0 && Math.min(...tests.map((one) => one.passedAtMs ?? 0))) || null;
-  // A VM without a backup has the warnings of backups.
+  // A VM without a backup is skipped here, because the backup warnings cover it.
   const saved = tests.filter(({ vm }) => goodIn(vm, schedule.settings.target) !== undefined);
   const [first, ...others] = saved.filter(({ failed }) => failed !== undefined);
   if (first !== undefined) {
@@ -53,18 +62,21 @@ function ofTests(state: ClusterState, schedule: BackupSchedule, isLate: IsLate):
   return { passedAtMs, problem: late.length === 0 ? undefined : { code: 'BackupTestOverdue', message } };
 }
 
-/** The maintenance tasks of a schedule at the wall-clock time `wallMs`. */
-export function standingOf(state: ClusterState, schedule: BackupSchedule, wallMs: number): Judged[] {
+/** Returns each maintenance task of a schedule with its last pass and its problem, at the wall-clock time `wallMs`. */
+export function standingOf(state: ClusterState, schedule: BackupSchedule, wallMs: number): TaskStatus[] {
   return (schedule.followUps ?? []).map((one) => {
     const { type, target, sinceMs, passedAtMs = null } = one;
     const limitMs = intervalMs(schedule, type) + OVERDUE_HOURS * 3_600_000;
     const isLate: IsLate = (...times) => wallMs - latest(wallMs, [sinceMs, ...times]) > limitMs;
-    if (type === 'test') return { type, target, ...ofTests(state, schedule, isLate) };
+    if (type === 'test') return { type, target, ...testStatus(state, schedule, isLate) };
     return { type, target, passedAtMs, problem: (type === 'copy' ? copyProblem : verifyProblem)(one, isLate) };
   });
 }
 
-/** At most one problem of each type. A target that is damaged, or that takes no copies, has its warning already. */
+/**
+ * Returns the first problem of each task type, by type. It leaves out the check of a damaged target, and the other
+ * tasks of a target whose copies fail, because those targets already have a warning.
+ */
 export function maintenanceProblems(
   state: ClusterState,
   schedule: BackupSchedule,

@@ -1,13 +1,18 @@
-/** What the comparisons of mirrors have found, and the comparisons that do not end. */
+/**
+ * Warnings about the periodic comparison of a mirror's two images: the images differed, or the comparison is overdue.
+ */
 import { COMPARE_MS } from '../../model/mirror/mirror.ts';
 import { mirrored } from '../mirror/mirrored.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Loss } from './losses.ts';
 
-/** The problems at the wall-clock time `wallMs`. Those of a volume without a VM belong to its host. */
+/**
+ * Yields these warnings at the wall-clock time `wallMs`. The warning of a volume without a VM is about the volume's
+ * host.
+ */
 export function* comparisonProblems(state: ClusterState, wallMs: number): Generator<Loss> {
   for (const { name, difference, comparison, comparedAtMs = wallMs } of state.table('mirror').all()) {
-    // A growth or a change of peer that never ends keeps a comparison from beginning.
+    // A comparison that has not begun can be late too: a resize or a change of peer that never ends blocks it.
     const isLate = wallMs - (comparison?.begunAtMs ?? comparedAtMs + COMPARE_MS.usual) >= COMPARE_MS.usual;
     const known = difference !== undefined || isLate ? mirrored(state, name) : undefined;
     if (known === undefined) continue;

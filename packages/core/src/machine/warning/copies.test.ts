@@ -2,7 +2,7 @@ import t from 'tap';
 import { activeJobs } from '../backup/queue.ts';
 import { DataCluster } from '../snapshot/test-cluster.ts';
 import { copiesOf } from './copies.ts';
-import { folded, warningsOf } from './warnings.ts';
+import { foldWarnings, warningsOf } from './warnings.ts';
 
 const HOUR_MS = 3_600_000;
 const YEAR_MS = 400 * 24 * HOUR_MS;
@@ -116,7 +116,7 @@ t.test('warnings name hosts and VMs, and the first ten of each code', async (t) 
   const lab = new Lab();
   for (let number = 10; number < 35; number++) lab.create(`web-${number}`);
   lab.reach(1, false);
-  const all = folded(lab.state, warningsOf(lab.state, lab.wallMs));
+  const all = foldWarnings(lab.state, warningsOf(lab.state, lab.wallMs));
   t.match(all.slice(0, 3), [
     { key: 'host/n1/state', code: 'HostUnreachable', severity: 'error' },
     { key: 'vm/db/state', code: 'VmLost' },

@@ -1,6 +1,6 @@
 /**
- * How old the newest backup, replica and snapshot of a VM are, and whether that is as asked. Lists, warnings, doctor and
- * the metrics all take their answer from here.
+ * Works out how old a VM's newest backup, replica and snapshot (together, its "copies") are, and whether they meet the
+ * configured schedules. Lists, warnings, doctor and the metrics all use these results.
  */
 
 import { type Snapshot, snapshotIndex } from '../../model/snapshot/snapshot.ts';
@@ -22,16 +22,16 @@ export interface Copy {
   readonly atMs: number | null;
   /** Whether the VM has not run since. Then its age does not matter. */
   readonly isCurrent: boolean;
-  /** Absent when nobody has asked for regular copies. */
+  /** How the copy compares with its schedule. Absent when no regular copies are configured. */
   readonly asked?: {
-    /** The time in ms without such a copy. Infinite when a clock has jumped. */
+    /** How long the VM has been without a fresh copy of this kind, in ms. Infinite when a clock has jumped. */
     readonly withoutMs: number;
-    /** Whether that is longer than asked. */
+    /** Whether `withoutMs` exceeds what the schedule allows. */
     readonly isLate: boolean;
     /** For snapshots, the number of volumes whose snapshots fail or are late. Otherwise 1 if attempts fail, or 0. */
     readonly failures: number;
   };
-  /** Absent when it is as asked. The message does not change with the time. */
+  /** Absent when nothing is wrong. The message does not change as time passes. */
   readonly problem?: Problem | undefined;
 }
 
@@ -43,7 +43,10 @@ interface Problem {
   readonly message: string;
 }
 
-/** A copy is late after three intervals, and a minute to make it. The alert N3xReplicaLate agrees. */
+/**
+ * Returns the age in seconds at which a copy is late: three intervals, plus a minute to make it. The alert
+ * N3xReplicaLate uses the same limit.
+ */
 function limitSeconds(everySeconds: number): number {
   return 3 * everySeconds + 60;
 }
@@ -52,22 +55,32 @@ function ageMs(atMs: number, wallMs: number): number {
   return isAhead(atMs, wallMs) ? Number.POSITIVE_INFINITY : Math.abs(wallMs - atMs);
 }
 
-function lateness(kind: CopyKind, code: WarningCode, withoutMs: number, message: string): Problem {
+/** Returns the given problem, or `ClockJumped` if the age is infinite because a timestamp is in the future. */
+function lateProblem(kind: CopyKind, code: WarningCode, withoutMs: number, message: string): Problem {
   if (Number.isFinite(withoutMs)) return { code, message };
   return { code: 'ClockJumped', message: `the age of its ${kind} is unknown, because a time is in the future` };
 }
 
-/** Backups share their data, so even a backup from after the damage may lack a part. */
+/**
+ * Reports a problem if the backup target is damaged. Backups share their data, so even one made after the damage may be
+ * incomplete.
+ */
 function damageIn(state: ClusterState, target: string | undefined): Pick<Copy, 'problem'> {
   if (state.table('backuptarget').get(target)?.unreadable === undefined) return {};
   return { problem: { code: 'BackupUnreadable', message: `its backup may not restore, because ${target} is damaged` } };
 }
 
-/** A user may want the backups to end, so that warning lasts only this many ms after the last one. */
+/**
+ * How long `BackupsEnded` lasts after the last backup. It is limited because the user may have ended the backups on
+ * purpose.
+ */
 const ENDED_MS = 7 * 86_400_000;
 
-/** For a VM that no schedule selects. */
-function leftSchedule(state: ClusterState, vm: Vm, wallMs: number): Pick<Copy, 'problem'> {
+/**
+ * Reports `BackupsEnded` if a schedule has recently backed the VM up and no longer matches its labels. Call it only for
+ * a VM that no schedule selects.
+ */
+function endedBackupsProblem(state: ClusterState, vm: Vm, wallMs: number): Pick<Copy, 'problem'> {
   const left = backupsOf(vm).schedules.find(({ schedule, goodAtMs }) => {
     const { select = {} } = state.table('backupschedule').get(schedule)?.settings ?? {};
     return goodAtMs !== undefined && ageMs(goodAtMs, wallMs) < ENDED_MS && !hasLabels(vm, select);
@@ -91,7 +104,8 @@ function backupCopy(state: ClusterState, vm: Vm, wallMs: number): Copy | undefin
       return { name: schedule.name, withoutMs: ageMs(sinceMs, wallMs) };
     })
     .sort(oldestFirst);
-  if (worst === undefined) return good.length === 0 ? undefined : { ...newest, ...leftSchedule(state, vm, wallMs) };
+  if (worst === undefined)
+    return good.length === 0 ? undefined : { ...newest, ...endedBackupsProblem(state, vm, wallMs) };
   const { name, withoutMs } = worst;
   const isLate = withoutMs > OVERDUE_HOURS * 3_600_000;
   const failure = failuresOf(vm).find(({ target }) => schedules.some(({ settings }) => settings.target === target));
@@ -101,7 +115,7 @@ function backupCopy(state: ClusterState, vm: Vm, wallMs: number): Copy | undefin
   const overdue = `schedule ${name} has made no good backup for more than ${OVERDUE_HOURS} hours`;
   return {
     ...copy,
-    problem: lateness('backup', 'BackupOverdue', withoutMs, failed ? `${overdue}; ${failed}` : overdue),
+    problem: lateProblem('backup', 'BackupOverdue', withoutMs, failed ? `${overdue}; ${failed}` : overdue),
   };
 }
 
@@ -109,6 +123,10 @@ function oldestFirst(a: { readonly withoutMs: number }, b: { readonly withoutMs:
   return Number(a.withoutMs < b.withoutMs) - Number(a.withoutMs > b.withoutMs);
 }
 
+/**
+ * Returns what keeps a VM from being replicated: a failed round, too few replicas, or a replica host that fails or is
+ * unreachable.
+ */
 function replicaCause(state: ClusterState, vm: Vm): Problem | undefined {
   const rounds = replicaRounds(state, vm);
   const failure = roundFailure(rounds);
@@ -140,7 +158,7 @@ function replicaCopy(state: ClusterState, vm: Vm, wallMs: number): Copy | undefi
   const late =
     snapshot === undefined
       ? ({ code: 'ReplicaLate', message: 'it has no replica yet' } as const)
-      : lateness('replica', 'ReplicaLate', withoutMs, `it has no replica of the last ${seconds} s`);
+      : lateProblem('replica', 'ReplicaLate', withoutMs, `it has no replica of the last ${seconds} s`);
   const asked = { withoutMs, isLate, failures: Number(cause !== undefined) };
   return { ...newest, asked, problem: cause ?? (isLate ? late : undefined) };
 }
@@ -149,18 +167,21 @@ function newestKept(state: ClusterState, volume: VmVolume): Snapshot | undefined
   return keptSnapshots(state, volume).find((one) => holdersOf(state, one).length > 0);
 }
 
-function newestOf(vm: Vm, snapshot: Snapshot | undefined): Copy {
-  const isOfToday = snapshot?.parts.every((part) => vmVolumes(vm).some(({ uid }) => uid === part.uid));
+/** Describes a snapshot as a `Copy`. It is current only if the VM still has all its volumes, and has not run since. */
+function snapshotAsCopy(vm: Vm, snapshot: Snapshot | undefined): Copy {
+  const hasSameVolumes = snapshot?.parts.every((part) => vmVolumes(vm).some(({ uid }) => uid === part.uid));
   return {
     atMs: snapshot?.atMs ?? null,
-    isCurrent: snapshot !== undefined && isOfToday === true && isUnchangedSince(vm, snapshot),
+    isCurrent: snapshot !== undefined && hasSameVolumes === true && isUnchangedSince(vm, snapshot),
   };
 }
 
+/** Checks the snapshots of one volume against its schedule. */
 function scheduledCopy(state: ClusterState, vm: Vm, volume: VmVolume, everySeconds: number, wallMs: number) {
-  const newest = newestOf(vm, newestKept(state, volume));
+  const newest = snapshotAsCopy(vm, newestKept(state, volume));
   const first = keptSnapshots(state, volume).at(-1);
-  // The cluster does not record when a schedule began. Its first request tells, or else why there was none.
+  // The cluster does not record when a schedule began, so the oldest kept snapshot stands in for that time. If there is
+  // none, look for what prevents snapshots.
   const blocked = first === undefined && volume.created ? snapshotProblem(state, { vm, volumes: [volume] }) : undefined;
   const lost = newest.atMs === null && first?.moment !== undefined;
   const failure = scheduleProblem(state, { volume, vm }) ?? blocked ?? (lost ? 'no host has its snapshots' : undefined);
@@ -172,12 +193,15 @@ function scheduledCopy(state: ClusterState, vm: Vm, volume: VmVolume, everySecon
     failure !== undefined
       ? { code: 'SnapshotFailed', message: `volume ${volume.name} gets no snapshots: ${failure}` }
       : isLate
-        ? lateness('snapshot', 'SnapshotLate', withoutMs, late)
+        ? lateProblem('snapshot', 'SnapshotLate', withoutMs, late)
         : undefined;
   return { newest, withoutMs, isLate, problem };
 }
 
-/** With schedules, the volume that has gone longest without a snapshot counts. */
+/**
+ * Returns the state of a VM's snapshots. With schedules, it is that of the volume that has gone longest without a
+ * snapshot.
+ */
 function snapshotCopy(state: ClusterState, vm: Vm, wallMs: number): Copy | undefined {
   const scheduled = vmVolumes(vm)
     .flatMap((volume) => {
@@ -190,7 +214,7 @@ function snapshotCopy(state: ClusterState, vm: Vm, wallMs: number): Copy | undef
     const [newest] = vmVolumes(vm)
       .flatMap((volume) => newestKept(state, volume) ?? [])
       .sort((a, b) => snapshotIndex(b.id) - snapshotIndex(a.id));
-    return newest && newestOf(vm, newest);
+    return newest && snapshotAsCopy(vm, newest);
   }
   const problems = scheduled.flatMap(({ problem }) => problem ?? []);
   const isLate = scheduled.some((one) => one.isLate);

@@ -1,10 +1,13 @@
-/** What needs a person among the images and shares of a guest's own configuration. */
+/** Warnings about the disk images and shares that a guest's own configuration declares. */
 
 import { formatSizeMib } from '../../model/quantity.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { boundText } from '../../model/volume/data-place-text.ts';
 
-/** A share had no limit before it became a volume, so its user may not be watching its size. */
+/**
+ * Returns a warning if a share that became a volume is nearly full. The share had no size limit before, so its user may
+ * not be watching it.
+ */
 export function fullShareProblem(vm: Vm): string | undefined {
   const full = vmVolumes(vm).find(({ isNearlyFull }) => isNearlyFull);
   if (full === undefined) return undefined;
@@ -12,7 +15,7 @@ export function fullShareProblem(vm: Vm): string | undefined {
   return `its share ${full.declared?.path} has nearly filled its ${size}: run \`n3xctl volume grow ${vm.name}/${full.name} +${size}\``;
 }
 
-/** For a VM whose user has asked for failovers that its data rules out. */
+/** Returns a warning if a VM is configured to fail over, but has data that binds it to its host. */
 export function unprotectedProblem(vm: Vm): string | undefined {
   if (vm.dataPlaces === undefined || vm.volumeTransfer !== undefined || vm.spec.failover !== 'restart')
     return undefined;

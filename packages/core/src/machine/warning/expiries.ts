@@ -1,20 +1,30 @@
-/** The credentials that are about to expire. Logins last while they are used, and a host's own certificate never expires. */
+/**
+ * Warnings about API keys and certificates that are about to expire or have expired. Logins need none, because they
+ * last while they are used. Nor does a host's own certificate, which never expires.
+ */
 import type { Host } from '../../model/host/host.ts';
 import { DAY_MS, fullKeyName, type Key } from '../../model/user/user.ts';
 import type { Warning, WarningCode } from '../../model/warning/warning.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 
+/** The maximum time before an expiry at which its warning begins. */
 const NOTICE_MS = 14 * DAY_MS;
-/** A key is in use if it was used this long before its notice. That includes monthly jobs. */
+/**
+ * A key counts as in use if it was used within this time before the notice period. That is long enough to include
+ * monthly jobs.
+ */
 const IN_USE_MS = 32 * DAY_MS;
-/** A key with a shorter life was made for one job. The warning of an expired key also lasts this long. */
+/**
+ * A key with a lifetime under a week was made for one job, and gets no warning. The warning of an expired key also
+ * lasts this long.
+ */
 const WEEK_MS = 7 * DAY_MS;
 
-/** A credential that needs a successor. */
+/** A warning about a credential that must be replaced. */
 export interface Expiry extends Pick<Warning, 'name' | 'message'> {
   readonly kind: 'key' | 'host';
-  /** The expiry itself has another topic, so that a channel tells of it too. */
+  /** `expiring` or `expired`. The topics differ so that a channel sends a second notification at the expiry. */
   readonly topic: string;
   readonly code: WarningCode;
 }
@@ -62,7 +72,7 @@ export function keyExpiries(state: ClusterState, wallMs: number): Expiry[] {
   return [...state.table('key').all()].flatMap((key) => keyExpiry(state, key, wallMs) ?? []);
 }
 
-/** The same for the certificates that hosts have from a CA. */
+/** Returns the hosts' CA-issued certificates that are overdue for renewal or have expired. */
 export function certificateExpiries(state: ClusterState, wallMs: number): Expiry[] {
   return [...state.hosts()].flatMap((host) => certificateExpiry(host, wallMs));
 }

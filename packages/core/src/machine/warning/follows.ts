@@ -1,4 +1,7 @@
-/** What a follow needs a person for. */
+/**
+ * Warnings about follows (deployments from a Git branch) that have failed, are blocked, wait for a person, or are
+ * behind.
+ */
 import { firstFew } from '../../base/first-few.ts';
 import { roughDuration } from '../../model/duration.ts';
 import { shortCommit } from '../../model/follow/branch.ts';
@@ -14,10 +17,10 @@ import type { ClusterState } from '../state/state.ts';
 
 /** Maximum number of hosts, guests or notes that one warning names. */
 const NAMED = 3;
-/** A window opens at least once a week. */
+/** How long a follow with a deployment window may be behind without a warning. A window opens at least once a week. */
 const WINDOW_MS = 8 * DAY_MS;
 
-/** A problem of a follow. Each commit has its own topic, so that a channel tells of each one once. */
+/** A problem of a follow. Each commit has its own topic, so that a channel notifies once for each commit. */
 export interface FollowProblem {
   readonly topic: string;
   readonly code: WarningCode;
@@ -40,6 +43,10 @@ function failureOf(follow: Follow): FollowProblem | undefined {
   return problem(last.commit, `${outcomeText(last)}${wayOut}`);
 }
 
+/**
+ * Returns `FollowWaits` if the last deployment ended with a message, or the current one waits for an approval, a
+ * planned rollout or builds that are being retried.
+ */
 function waitOf(state: ClusterState, follow: Follow): FollowProblem | undefined {
   if (!isChanging(follow)) {
     const last = follow.outcomes.at(-1);
@@ -73,20 +80,23 @@ export function lagText({ name }: Pick<Follow, 'name'>, { cause, message, failur
   }
 }
 
-/** Why the whole cluster is behind the branch, once that has lasted longer than it should. */
+/** Returns why the whole cluster is behind the branch, once that has lasted too long. */
 function standstillOf(follow: Follow, wallMs: number): string | undefined {
   const { name, paused, pausedAtMs, behindSinceMs, trouble, settings, outcomes, createdAtMs } = follow;
-  const lasts = (sinceMs: number | undefined, usualMs = DAY_MS) =>
+  const overdueText = (sinceMs: number | undefined, usualMs = DAY_MS) =>
     sinceMs === undefined || wallMs - sinceMs < usualMs ? undefined : roughDuration(wallMs - sinceMs);
-  const pause = paused && lasts(pausedAtMs ?? outcomes.at(-1)?.atMs ?? createdAtMs);
+  const pause = paused && overdueText(pausedAtMs ?? outcomes.at(-1)?.atMs ?? createdAtMs);
   if (pause) return `it has deployed nothing for ${pause}, because it is paused: run \`n3xctl follow resume ${name}\``;
-  const wait = lasts(behindSinceMs, settings.window === undefined ? DAY_MS : WINDOW_MS);
+  const wait = overdueText(behindSinceMs, settings.window === undefined ? DAY_MS : WINDOW_MS);
   if (wait) return `the cluster has been behind the branch for ${wait}: see \`n3xctl follow show ${name}\``;
-  const block = lasts(trouble?.sinceMs);
+  const block = overdueText(trouble?.sinceMs);
   return block && `it has been unable to read its branch for ${block}`;
 }
 
-/** One warning for everything that is behind. It is told again after each deployed commit. */
+/**
+ * Returns one warning for everything that is behind. Its topic names the deployed commit, so it is sent again after
+ * each deployment.
+ */
 function behindOf(state: ClusterState, follow: Follow, wallMs: number): FollowProblem | undefined {
   const lags = lagsOf(state, follow).sort((a, b) => a.sinceMs - b.sinceMs);
   const texts = [
@@ -103,7 +113,10 @@ function behindOf(state: ClusterState, follow: Follow, wallMs: number): FollowPr
   return { topic, code: 'FollowBehind', message: parts.join('. Also, ') };
 }
 
-/** The notes of a commit that are warnings, from its plan until a day after its end. */
+/**
+ * Returns one warning for each recent commit that has notes of level `warning`. It lasts from the commit's plan until a
+ * day after its deployment has ended.
+ */
 function notesOf(follow: Follow, wallMs: number): FollowProblem[] {
   const { name } = follow;
   const recent = notedCommits(follow).filter(({ atMs = wallMs }) => Math.abs(wallMs - atMs) < DAY_MS);

@@ -1,4 +1,7 @@
-/** Brief events with lasting harm. Their warnings are sent at once, and outlast their causes. */
+/**
+ * Warnings about losses: brief events that do lasting harm, such as a failover that lost writes. They are sent at once,
+ * and outlast their causes.
+ */
 import { firstFew } from '../../base/first-few.ts';
 import { utcText } from '../../base/utc-text.ts';
 import type { Warning, WarningCode } from '../../model/warning/warning.ts';
@@ -10,7 +13,7 @@ export type Loss = Pick<Warning, 'kind' | 'name' | 'code' | 'message' | 'sinceMs
   readonly topic: string;
 };
 
-/** The code for each reason of an event that leaves nothing else in the state. */
+/** Maps an event's reason to its warning code, for events that leave no other trace in the state. */
 const EVENT_CODES: ReadonlyMap<string, WarningCode> = new Map([
   ['LeaseOutlived', 'LeaseOutlived'],
   ['LiveMoveLost', 'MigrationCrashed'],
@@ -28,7 +31,7 @@ export const AT_ONCE: ReadonlySet<string> = new Set<WarningCode>([
   ...EVENT_CODES.values(),
 ]);
 
-/** One for each failover that has lost writes, for as long as a replaced volume has them. */
+/** Yields one warning for each failover that has lost writes, for as long as a replaced volume still holds them. */
 export function* lostWrites(state: ClusterState): Generator<Loss> {
   const kept = [...state.table('volume').all()].filter(
     ({ replaced, deleting }) => replaced?.untilMs !== undefined && deleting !== true,
@@ -40,8 +43,8 @@ export function* lostWrites(state: ClusterState): Generator<Loss> {
     const uids = volumes.map(({ uid }) => uid);
     const span = `${utcText(afterMs)} to ${utcText(untilMs).slice(11)} UTC`;
     const where = `${first.place?.host ?? 'its former host'} keeps them in ${firstFew(uids, 2)}`;
-    const ways = `\`n3xctl volume show ${first.uid}\` says how to read them or go back, and \`n3xctl volume delete ${first.uid}\` discards them`;
-    const message = `a failover lost its writes from ${span}. ${where}: ${ways}`;
+    const advice = `\`n3xctl volume show ${first.uid}\` says how to read them or go back, and \`n3xctl volume delete ${first.uid}\` discards them`;
+    const message = `a failover lost its writes from ${span}. ${where}: ${advice}`;
     yield {
       kind: 'vm',
       name: first.formerVm,
@@ -53,14 +56,17 @@ export function* lostWrites(state: ClusterState): Generator<Loss> {
   }
 }
 
-/** Whether no later update has come. A follow has its own warning. */
+/**
+ * Whether a VM's rollback has not been followed by another update. False if a follow may manage the VM, because the
+ * follow has its own warning.
+ */
 function staysRolledBack(state: ClusterState, name: string): boolean {
   const vm = state.vm(name);
   const isFollowed = vm?.collection !== undefined && state.table('follow').size > 0;
   return vm?.revision?.restores !== undefined && !isFollowed;
 }
 
-/** The newest harmful event of each reason and object, for a day before `wallMs`. */
+/** Returns a warning for the newest harmful event of each reason and object, within a day of `wallMs`. */
 export function harmfulEvents(state: ClusterState, wallMs: number): Loss[] {
   const newest = new Map<string, Loss>();
   for (const { about, reason, message, atMs, index, severity } of state.events()) {
@@ -69,7 +75,7 @@ export function harmfulEvents(state: ClusterState, wallMs: number): Loss[] {
     if (code === undefined || severity === 'info' || Math.abs(wallMs - atMs) >= EVENT_MS) continue;
     if (kind !== 'host' && (kind !== 'vm' || state.vm(name) === undefined)) continue;
     if (code === 'UpdateRolledBack' && !staysRolledBack(state, name)) continue;
-    // Each event has its own topic, so that a channel also tells of a second one.
+    // Each event has its own topic, so that a channel also notifies of a second event.
     newest.set(`${code} ${name}`, { kind, name, topic: `event/${index}`, code, message, sinceMs: atMs });
   }
   return [...newest.values()];

@@ -12,14 +12,16 @@ export interface PoolSpaceProblem {
   readonly message: string;
 }
 
-/** The problems of a host. They have separate topics, so that a channel also tells when a low pool has become full. */
+/**
+ * Yields a problem for each pool of a host that is low on space or full. The two have separate topics, so that a
+ * channel notifies again when a low pool becomes full.
+ */
 export function* poolSpaceProblems(state: ClusterState, { id, facts }: Host): Generator<PoolSpaceProblem> {
   for (const { name, isFull, low } of facts?.pools ?? []) {
     if (!isFull && low === undefined) continue;
     const percent = low && Math.floor(100 - (100 * low.freeMib) / Math.max(1, low.sizeMib));
-    const figures =
-      low && `is ${percent} % full, with ${roughSizeMib(low.freeMib)} free of ${roughSizeMib(low.sizeMib)}`;
-    const what = [figures, isFull && 'has less free space than its reserve'].filter(Boolean).join(', and ');
+    const usage = low && `is ${percent} % full, with ${roughSizeMib(low.freeMib)} free of ${roughSizeMib(low.sizeMib)}`;
+    const what = [usage, isFull && 'has less free space than its reserve'].filter(Boolean).join(', and ');
     const message = `pool ${name} ${what}${unusedText(state.indexes.unused.in(id, name))}: delete snapshots, or move VMs away`;
     yield isFull
       ? { topic: `room/${name}`, code: 'PoolFull', message }

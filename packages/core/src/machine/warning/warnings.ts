@@ -1,4 +1,7 @@
-/** The one list of conditions that need a person. `cluster status`, the web page and all notifications show it. */
+/**
+ * Computes all warnings (conditions that need a person) from the cluster's state. `cluster status`, the web page and
+ * all notifications show this one list.
+ */
 
 import { firstFew } from '../../base/first-few.ts';
 import type { BackupSchedule } from '../../model/backup/backup-schedule.ts';
@@ -51,7 +54,10 @@ const PHASE_CODES: { readonly [Phase in VmPhase]?: WarningCode } = {
 
 type About = Pick<Warning, 'kind' | 'name'>;
 
-/** The key of the warning about one topic of an object. */
+/**
+ * Returns the key that identifies a warning. A topic tells the warnings of one object apart, such as `state` or
+ * `drain`.
+ */
 export function warningKey({ kind, name }: About, topic: string): string {
   return `${kind}/${name}/${topic}`;
 }
@@ -60,8 +66,11 @@ function warning({ kind, name }: About, topic: string, code: WarningCode, messag
   return { key: warningKey({ kind, name }, topic), code, severity: WARNING_CODES[code], kind, name, message };
 }
 
-/** A host that joins, leaves or restarts n3xd is expected to be away. Each of these has its own time limit. */
-function absenceOf(host: Host): [WarningCode, string] | undefined {
+/**
+ * Returns the code and message for a host that is lost, behind, off or unreachable. A host that joins, leaves or
+ * restarts n3xd is expected to be away, and gets no warning here: each of these has its own time limit.
+ */
+function availabilityProblem(host: Host): [WarningCode, string] | undefined {
   const { name, membership, reachable, trouble, restarting, shutdownIndex } = host;
   if (membership === 'lost') return ['HostLost', `${name} was lost in a recovery: join it again, or remove it`];
   if (reachable || (membership !== 'voter' && membership !== 'learner')) return undefined;
@@ -71,7 +80,10 @@ function absenceOf(host: Host): [WarningCode, string] | undefined {
   return ['HostUnreachable', `the leader cannot reach ${name}`];
 }
 
-/** What the disks of a host have, and a recovered state has not. */
+/**
+ * Returns a message about the VMs and volumes that are on a host's disks, but missing from the cluster's state after a
+ * recovery.
+ */
 export function unrecordedProblem({ name, facts }: Host): string | undefined {
   if (facts?.unrecorded === undefined) return undefined;
   const { volumes, vms } = facts.unrecorded;
@@ -84,7 +96,7 @@ export function unrecordedProblem({ name, facts }: Host): string | undefined {
   return `${name} has newer data than the recovered state knows: ${parts.filter(Boolean).join('. It also has the ')}`;
 }
 
-/** The data that a host would lose in a reboot, because it is on a tmpfs. */
+/** Returns a message about the data that a host would lose in a reboot, because it is on a tmpfs. */
 export function inMemoryProblem(host: Pick<Host, 'settings' | 'facts'>): string | undefined {
   const pools = poolNames(host).filter((pool) => isPoolInMemory(host, pool));
   const places = [...(host.facts?.inMemory ?? []), ...pools.map((pool) => `pool ${pool}`)];
@@ -92,7 +104,10 @@ export function inMemoryProblem(host: Pick<Host, 'settings' | 'facts'>): string 
   return `a reboot deletes all data in its ${firstFew(places, 4)}, which it keeps in memory: see docs/guides/service.md#what-must-survive-a-reboot`;
 }
 
-/** How the volumes of a guest differ from its record. Before format 7, only its status tells. */
+/**
+ * Returns a message if a VM's volumes differ from its record. Before command format 7, only the VM's status reports
+ * this.
+ */
 export function differingVolumes(vm: Vm): string | undefined {
   return volumesDifferProblem(vm) ?? (vm.status.reason === VOLUMES_DIFFER ? vm.status.message : undefined);
 }
@@ -107,7 +122,7 @@ function* diskWarnings(host: Host): Generator<Warning> {
     yield warning(host, `${topic}/${shortage.places[0]}/${shortage.resource}`, code, shortageText(shortage));
   }
   for (const { id, isFailing, message } of host.facts?.troubledDisks ?? []) {
-    // Separate topics, so that a channel also tells when a degraded disk begins to fail.
+    // Separate topics, so that a channel notifies again when a degraded disk begins to fail.
     yield isFailing
       ? warning(host, `disk/${id}`, 'DiskFailing', message)
       : warning(host, `wear/${id}`, 'DiskDegraded', message);
@@ -116,7 +131,7 @@ function* diskWarnings(host: Host): Generator<Warning> {
 
 function* hostWarnings(host: Host): Generator<Warning> {
   const { drain, facts, shape, reachableSinceMs: sinceMs } = host;
-  const absence = absenceOf(host);
+  const absence = availabilityProblem(host);
   if (absence !== undefined) yield { ...warning(host, 'state', ...absence), sinceMs };
   if (host.divergence !== undefined) {
     const { problem, remedy } = divergenceAdvice(host);
@@ -143,7 +158,7 @@ function* hostWarnings(host: Host): Generator<Warning> {
   for (const blocked of facts?.blockedNetworks ?? [])
     yield warning(host, `network/${blocked.network}`, 'VlanBlocked', blockedText(blocked));
   if (shape !== undefined) {
-    // A separate topic, so that a channel also tells of a failure that comes later.
+    // A separate topic, so that a channel also notifies of a failure that comes later.
     const [topic, code] =
       shape.step === 'failed' ? (['unshaped', 'ShapingFailed'] as const) : (['shape', 'HostShaped'] as const);
     yield { ...warning(host, topic, code, hostShapeText(host.name, shape)), sinceMs: shape.sinceMs };
@@ -157,7 +172,10 @@ function* hostWarnings(host: Host): Generator<Warning> {
   }
 }
 
-/** A host that has joined again may still need the secrets of its name. Only a user can tell that it deserves them. */
+/**
+ * Warns about hosts that have joined again, and no longer get the secrets that were delivered to their name. They may
+ * still need them, but only a user can decide to trust them again.
+ */
 function* deliveryWarnings(state: ClusterState): Generator<Warning> {
   const dropped = [...state.table('secret').all()].flatMap(({ name, droppedHosts = [] }) =>
     droppedHosts.map((host) => ({ host, name })),
@@ -186,7 +204,7 @@ export function* targetWarnings(target: BackupTarget): Generator<Warning> {
   }
 }
 
-/** A typo, or a changed label, must not end the backups unnoticed. */
+/** Warns if a schedule's labels match no VM, so that a typo or a changed label cannot end the backups unnoticed. */
 function* scheduleWarnings(state: ClusterState, schedule: BackupSchedule): Generator<Warning> {
   const { select } = schedule.settings;
   const labels = Object.entries(select).map((label) => label.join('='));
@@ -238,11 +256,12 @@ function mirrorProblem(state: ClusterState, { uid, name, mirror, place }: VmVolu
   if (mirror?.peer === undefined) return undefined;
   const { peer } = mirror;
   const problem = `the second image of volume ${name} on ${peer.host} is ${peer.inSync ? 'unreachable' : 'out of date'}`;
-  // When the disk of the VM's host fails, the guest goes on with the peer's image alone, and that stays in sync.
+  // When the disk of the VM's host fails, the guest continues with the peer's image alone. The peer then stays in sync,
+  // so check the host's own image too.
   const members = state.table('mirror').get(mirror.name)?.members;
-  const own = members?.find(({ hostId }) => hostId === place?.hostId)?.problem;
-  if (own !== undefined && state.host(peer.hostId)?.reachable === true)
-    return `the mirror of volume ${name} has a problem on ${place?.host}: ${own}`;
+  const localProblem = members?.find(({ hostId }) => hostId === place?.hostId)?.problem;
+  if (localProblem !== undefined && state.host(peer.hostId)?.reachable === true)
+    return `the mirror of volume ${name} has a problem on ${place?.host}: ${localProblem}`;
   if (state.host(peer.hostId)?.reachable === true) return peer.inSync ? undefined : problem;
   const replace = state.hostCount > 2 ? `, or run \`n3xctl volume replace-peer ${uid}\`` : '';
   return `${problem}: bring ${peer.host} back${replace}`;
@@ -258,6 +277,7 @@ export function channelProblem({ last }: Channel): string | undefined {
   return last?.failure === undefined ? undefined : `${last.host} could not send: ${last.failure}`;
 }
 
+/** Warns while agent hosts that were lost in an outage are still expected back. */
 function* fleetWarnings(state: ClusterState): Generator<Warning> {
   const { cluster } = state;
   const missing = [...state.hostIds('unreachable')].map((id) => state.host(id));
@@ -285,7 +305,7 @@ export function* clusterWarnings(state: ClusterState): Generator<Warning> {
     if (install.step === 'failed') yield warning(install, 'state', 'InstallFailed', install.message);
   }
   for (const rollout of state.table('rollout').all()) {
-    // A follow takes its rollout back, and has its own warning.
+    // A follow that is not paused reverts its rollout, and has its own warning.
     const follow = followOf(state, rollout);
     if (rollout.state === 'paused' && (follow === undefined || follow.paused))
       yield warning(rollout, 'state', 'RolloutPaused', rollout.message);
@@ -305,6 +325,7 @@ export function* clusterWarnings(state: ClusterState): Generator<Warning> {
   }
 }
 
+/** Whether a VM is emulated although its host has KVM, and its spec does not ask for emulation. */
 function isNeedlesslyEmulated(state: ClusterState, { spec, status, assignment }: Vm): boolean {
   // A user's own flake may ask for it.
   if (status.emulated !== true || spec.placement.emulate === true || spec.source.kind === 'flake') return false;
@@ -370,8 +391,11 @@ export function warningsOf(state: ClusterState, wallMs: number): Warning[] {
   return found;
 }
 
-/** The first warnings of each code, and one that stands for the rest. `named` are others that take up room. */
-export function folded(state: ClusterState, all: readonly Warning[], named: readonly Warning[] = []): Warning[] {
+/**
+ * Keeps at most `NAMED_MAX` warnings of each code, and replaces the rest with one summary warning. The warnings in
+ * `named` are already reported, and count towards that limit.
+ */
+export function foldWarnings(state: ClusterState, all: readonly Warning[], named: readonly Warning[] = []): Warning[] {
   const name = state.cluster?.name ?? '';
   return [...Map.groupBy(all, ({ code }) => code)].flatMap(([code, group]): Warning[] => {
     const room = Math.max(0, NAMED_MAX - named.filter((one) => one.code === code && one.count === undefined).length);

@@ -20,7 +20,7 @@ import {
 import { slicesSchema } from './backup-target.ts';
 import { backupIdSchema } from './vm-backups.ts';
 
-/** What a backup says about one of its volumes. */
+/** The fields that a backup stores about each of its volumes. */
 export const savedVolumeFields = {
   name: nameSchema,
   sizeMib: volumeSizeSchema,
@@ -30,6 +30,7 @@ export const savedVolumeFields = {
   dataMib: since(8, 'omit', z.int().min(0).optional()),
 };
 
+/** The fields that a backup stores about its VM. */
 const savedFields = {
   name: vmNameSchema,
   uid: z.string().max(64),
@@ -42,11 +43,11 @@ const savedFields = {
   hardware: hardwareRevisionSchema.optional(),
   /** Of an image-based VM. */
   identity: bootIdentitySchema.optional(),
-  /** Number of the disks and shares of its flake or its modules that were no volumes. The backup lacks them. */
+  /** The number of disks and shares in its flake or its modules that were not volumes. The backup lacks them. */
   otherDisks: z.int().min(1).optional(),
   /** The volumes that served images and shares of its own configuration. They follow those of the spec. */
   declared: z.array(declaredVolumeSchema).max(VOLUMES_MAX).optional(),
-  /** The volumes that had settings of their own. A restore names them, and does not apply them. */
+  /** The volumes that had their own protection settings. A restore lists these settings, but does not apply them. */
   protections: z
     .array(z.object({ ...protectionSchema.shape, volume: nameSchema }))
     .max(VOLUMES_MAX)
@@ -68,7 +69,7 @@ export const manifestSchema = z.object({
   /** The moment of the data, in ms since 1970. */
   atMs: z.number(),
   consistency: consistencySchema,
-  /** Those that it has the data of, in the order of the spec. */
+  /** The volumes whose data the backup contains, in the order of the spec. */
   volumes: z.array(z.object(savedVolumeFields)).max(VOLUMES_MAX),
 });
 /** `vm.json`. */
@@ -120,7 +121,10 @@ const LEFT_OUT_RULES = [
   'start',
 ] as const;
 
-/** What a restore has left out, why, and how to put it back. `start`: a host has its data, but cannot run it. */
+/**
+ * The settings that a restore has left out, each with the reason and how to put it back. `start` means that a host has
+ * the VM's data, but cannot run it.
+ */
 export const leftOutSchema = z
   .array(z.strictObject({ rule: z.enum(LEFT_OUT_RULES), message: z.string().max(1024) }))
   .max(LEFT_OUT_RULES.length);
@@ -143,7 +147,10 @@ const replacesSchema = z.strictObject({
 export type Replaces = z.infer<typeof replacesSchema>;
 
 const cursorSchema = z.strictObject({ position: z.int().min(0), offset: z.int().min(0), bytes: z.int().min(0) });
-/** A byte of a backup, by the position of its volume and its offset there. `bytes` of data come before it. */
+/**
+ * A position in a backup: the index of a volume (`position`) and a byte offset in it. `bytes` is the amount of data
+ * before that position.
+ */
 export type Cursor = z.infer<typeof cursorSchema>;
 
 /** How far a job is. `leftMs` is an estimate from its recent speed. */
@@ -152,7 +159,7 @@ export const progressSchema = z.strictObject({
   leftMs: z.int().min(0).optional(),
   /** The bytes of volumes that all its attempts must read or write. Absent for work that counts none. */
   totalBytes: z.int().min(0).optional(),
-  /** Where the check of one backup goes on. */
+  /** Where the check of a single backup resumes. */
   cursor: cursorSchema.optional(),
 });
 /** How far a job is. */
@@ -164,12 +171,12 @@ const retriesSchema = z.strictObject({
   restarts: z.int().min(0),
   bytes: z.int().min(0),
   percent: z.number(),
-  /** The snapshots that it has got in place of lost ones. */
+  /** The number of snapshots that the job was given to replace lost ones. */
   snapshots: z.int().min(0),
   /** Set if the last attempt could not read its backup, and no prune has been seen that may explain a second failure. */
   isUnreadable: z.literal(true).optional(),
 });
-/** What has set a job back. */
+/** Counts the failures and other setbacks of a job. */
 export type Retries = z.infer<typeof retriesSchema>;
 
 /** A backup job. It is named like a VM of its project: `j` and the Raft index that created it. */
@@ -219,9 +226,12 @@ export const backupJobSchema = z.strictObject({
   bytes: z.int().min(0),
   /** Absent until its host knows how much there is to do, and after its end. */
   progress: progressSchema.optional(),
-  /** Of a check. That of one backup has two: the structure of the repository, and the backup's data. */
+  /**
+   * The progress of a `verify` job. The check of a single backup has two slices: the structure of the repository, and
+   * the backup's data.
+   */
   slices: slicesSchema.optional(),
-  /** Absent until something has set it back. */
+  /** Absent until the job's first setback. */
   retries: retriesSchema.optional(),
   /** Present while it waits after a failure. */
   paused: z.strictObject({ atMs: z.number(), message: z.string().max(512) }).optional(),

@@ -5,24 +5,24 @@
 import { z } from 'zod';
 import { nameSchema } from '../names.ts';
 
-/** How a maintenance task has gone. Times are ms since 1970. */
+/** The last success and the last failure of a maintenance task. Times are ms since 1970. */
 export const attemptsSchema = z.strictObject({
   passedAtMs: z.number().optional(),
   /** Present if the last attempt has failed. `count` decides how long the next one waits. */
   failed: z.strictObject({ atMs: z.number(), count: z.int().min(0), message: z.string().max(512) }).optional(),
 });
-/** How a maintenance task has gone. */
+/** The last success and the last failure of a maintenance task. */
 export type Attempts = z.infer<typeof attemptsSchema>;
 
 /** One maintenance task of a schedule in one target. The attempts of tests are stored with each VM. */
 export const maintenanceTaskSchema = attemptsSchema.extend({
   type: z.enum(['copy', 'verify', 'test']),
   target: nameSchema,
-  /** When it was turned on. For a copy that is behind, since when it is. */
+  /** When the task was turned on. For a copy that is behind, when it fell behind. */
   sinceMs: z.number(),
-  /** Present while the second target may lack a backup. Only a job from after this log index ends that. */
+  /** Present while the second target may lack a backup. Only a job that was created after this log index clears it. */
   behindIndex: z.int().optional(),
-  /** Set if the last copy has failed only for some backups. So its target works. */
+  /** Set if the last copy job failed for only some backups, which shows that the target works. */
   isPartial: z.literal(true).optional(),
 });
 /** One maintenance task of a schedule in one target. */

@@ -9,7 +9,7 @@ import { maintenanceTaskSchema } from './backup-maintenance.ts';
 
 const daysSchema = z.int().min(1).max(366);
 
-/** What a user says about a schedule. */
+/** The settings that a user gives a schedule. */
 export const scheduleSettingsSchema = z.strictObject({
   target: nameSchema,
   /** A VM must have all of these labels. Without any, it takes every VM of the project that has volumes. */
@@ -30,10 +30,12 @@ export const scheduleSettingsSchema = z.strictObject({
   /** The days between two test restores of each VM. */
   testDays: since(7, 'refuse', daysSchema.optional()),
 });
-/** What a user says about a schedule. */
+/** The settings that a user gives a schedule. */
 export type ScheduleSettings = z.infer<typeof scheduleSettingsSchema>;
 
-/** What a user may change about a schedule. Its backups stay its own. Null turns a setting off. */
+/**
+ * The changes that a user may make to a schedule. The schedule keeps its existing backups. Null turns a setting off.
+ */
 export const scheduleChangesSchema = scheduleSettingsSchema
   .omit({ target: true })
   .extend({ quiesce: z.boolean() })
@@ -76,11 +78,17 @@ export const backupScheduleSchema = z.strictObject({
   name: vmNameSchema,
   settings: scheduleSettingsSchema,
   createdAtMs: z.number(),
-  /** Its backups name this, so that a later schedule with its name leaves them alone. Absent before command format 6. */
+  /**
+   * The schedule's backups record this index, so that a later schedule with the same name leaves them alone. Absent
+   * before command format 6.
+   */
   createdIndex: z.int().min(1).optional(),
-  /** The job of its first backup in command format 7. A deleted VM without a backup since then keeps all that it has. */
+  /**
+   * The log index of the schedule's first backup job in command format 7. A deleted VM that has had no backup since
+   * that index keeps all its backups.
+   */
   agingIndex: z.int().min(1).optional(),
-  /** A copy comes first. */
+  /** The schedule's maintenance tasks. The copy task comes first. */
   followUps: z.array(maintenanceTaskSchema).max(4).optional(),
   modifiedIndex: z.int(),
   /** Absent unless `n3xctl apply` manages it. */

@@ -1,11 +1,11 @@
-/** The moments at which a schedule wants a backup. */
+/** Computes a schedule's slots: the times at which a backup is due. */
 
 import { isTimeZone, localDay, momentOf } from '../time-zones.ts';
 import type { ScheduleSettings } from './backup-schedule.ts';
 
 /**
- * The latest moment of a schedule up to `nowMs`, and the next one. Each time of the day has exactly one moment per day,
- * also when the clocks skip or repeat it. A host that does not know the zone takes UTC, so that backups go on.
+ * Returns a schedule's latest slot up to `nowMs`, and the next one. Each time of the day has exactly one slot per day,
+ * even when the clocks skip or repeat it. A host that does not know the time zone uses UTC, so that backups continue.
  */
 export function slotsAround(
   { at, timeZone: wanted }: Pick<ScheduleSettings, 'at' | 'timeZone'>,

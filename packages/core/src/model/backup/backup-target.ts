@@ -22,7 +22,10 @@ export function sftpLogin(repository: string): Partial<Record<'user' | 'host' | 
   return SFTP_FORMS.map((form) => form.exec(repository)?.groups).find((groups) => groups !== undefined);
 }
 
-/** Why a text is no repository; undefined when it is one. The reason never repeats the text, which may have a password. */
+/**
+ * Returns why a string is not a valid repository address, or undefined. The reason never repeats the string, which may
+ * contain a password.
+ */
 export function repositoryProblem(text: string): string | undefined {
   if (/^(?:rest:|s3:).*@|^sftp:(?:\/\/)?[^/:@]+:[^/@]+@/.test(text)) {
     return 'the repository must not contain a user with a password, because every host stores it: put them into the file of --credentials-file';
@@ -37,7 +40,7 @@ const fileSchema = z
   .max(512)
   .regex(/^\/[\w./@+-]+$/, 'a file on the hosts is an absolute path from A-Z a-z 0-9 . _ - + @ /');
 
-/** What an admin says about a target. Each file must exist on every host that has volumes or answers n3xctl. */
+/** The settings that an admin gives a target. Each file must exist on every host that has volumes or answers n3xctl. */
 export const targetSettingsSchema = z.strictObject({
   repository: z.string().superRefine((text, context) => {
     const message = repositoryProblem(text);
@@ -52,30 +55,30 @@ export const targetSettingsSchema = z.strictObject({
   sshKeyFile: fileSchema.optional(),
   knownHostsFile: fileSchema.optional(),
 });
-/** What an admin says about a target. */
+/** The settings that an admin gives a target. */
 export type TargetSettings = z.infer<typeof targetSettingsSchema>;
 
-/** The files that open a target. An absent one does not change. */
+/** The key and credential files of a target, for an update. An omitted file stays unchanged. */
 export const targetFilesSchema = targetSettingsSchema.omit({ repository: true }).partial();
 
 /** The fields that name those files. */
 export const TARGET_FILES = targetFilesSchema.keyof().options;
 
-/** The part of a repository's address that says whose login opens it. */
+/** Returns the server part of a repository's address, with the user for SFTP. It is empty for a local path. */
 export function serverOf(repository: string): string {
   const login = sftpLogin(repository);
   if (login !== undefined) return `sftp:${login.user ?? ''}@${login.host}:${login.port ?? ''}`;
   return /^(?:rest|s3):(?:https?:\/\/)?[^/]+/.exec(repository)?.[0] ?? '';
 }
 
-/** The settings with other files. */
+/** Returns the settings with the given files replaced. */
 export function withFiles(settings: TargetSettings, files: z.infer<typeof targetFilesSchema>): TargetSettings {
   return { ...settings, ...files, keyFile: files.keyFile ?? settings.keyFile };
 }
 
-/** How a job has stored the cluster's state as of the log index `index`. */
+/** The result of a job's attempt to store the cluster's state as of the log index `index`. */
 export const stateResultSchema = z.strictObject({ index: z.int().min(1), failure: z.string().max(512).optional() });
-/** How a job has stored the cluster's state. */
+/** The result of a job's attempt to store the cluster's state. */
 export type StateResult = z.infer<typeof stateResultSchema>;
 
 /** Maximum number of unfinished backups that a target keeps. */
@@ -90,18 +93,24 @@ export const backupTargetSchema = z.strictObject({
   kind: z.literal('backuptarget'),
   name: nameSchema,
   settings: targetSettingsSchema,
-  /** The public half of the key for secrets that follows from its repository. Absent if it must not open them. */
+  /**
+   * The public half of a key for secrets that is derived from the target's repository. Absent if the target must not be
+   * able to open secrets.
+   */
   recipient: recipientSchema.optional(),
   /** The last try to store the cluster's state in it. */
   state: stateResultSchema.extend({ atMs: z.number() }).optional(),
   /** Present while it may hold data that nothing needs. `hostId` should prune it. */
   untidy: z.strictObject({ hostId: z.int().min(1).optional() }).optional(),
-  /** The VMs whose last backup to it has left steps for the next one. The oldest first. */
+  /**
+   * The VMs whose last backup to this target did not finish, and left steps (partial backups) that the next one can
+   * build on. The oldest first.
+   */
   unfinished: z
     .array(z.strictObject({ uid: z.string().max(64), hostId: z.int().min(1), atMs: z.number() }))
     .max(UNFINISHED_MAX)
     .optional(),
-  /** How far its last check came, which began at `atMs` and did not end. */
+  /** The progress of the last check, if it did not finish. It began at `atMs`. */
   checked: slicesSchema.extend({ atMs: z.number() }).optional(),
   /** Why its last prune has failed. */
   pruneFailure: z.string().max(512).optional(),

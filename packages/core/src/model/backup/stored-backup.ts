@@ -1,6 +1,6 @@
-/** What a repository says about the things that n3x has stored in it. */
+/** The contents of a restic repository as n3x lists them: backups, their steps, and copies of the cluster's state. */
 
-/** A backup, or a step on the way to one. */
+/** A backup, or a step: a partial backup that a long job stores, so that its next attempt can build on it. */
 export interface Stored {
   readonly id: string;
   readonly target: string;
@@ -48,6 +48,6 @@ export interface Listing {
   readonly states?: readonly SavedState[];
   /** The backups of images, each with the image's name and id as those of its VM. Absent when there are none. */
   readonly templates?: readonly Stored[];
-  /** One line about what could not be read. With it, `stored` may lack any backup. */
+  /** One line about what could not be read. If it is set, any backup may be missing from `stored`. */
   readonly gap?: string;
 }

@@ -21,7 +21,10 @@ export function shortId(id: string): string {
 /** How far one schedule has come with a VM. Times are ms since 1970. */
 const scheduledSchema = z.strictObject({
   schedule: vmNameSchema,
-  /** The last time of the schedule for which a backup was tried, how often, and when last. */
+  /**
+   * The last slot (due time) of the schedule for which a backup was tried. `tries` counts those attempts, and
+   * `triedAtMs` is the time of the last one.
+   */
   slotMs: z.number(),
   tries: z.int().min(0),
   triedAtMs: z.number(),

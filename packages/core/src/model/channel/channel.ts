@@ -15,16 +15,18 @@ const fileSchema = z
   .max(512, 'a path has at most 512 characters')
   .regex(/^\/[\w./@+-]+$/, 'a file on the hosts is an absolute path from A-Z a-z 0-9 . _ - + @ /');
 
-/** It can be neither an option of sendmail, nor a file or a program, nor a second header. */
+/**
+ * A mail address. The pattern keeps it from being read as an option of sendmail, a file, a program or a second header.
+ */
 const addressSchema = z
   .string()
   .max(254, 'an address has at most 254 characters')
   .regex(/^\w[\w.+=-]*(?:@[A-Za-z0-9][A-Za-z0-9.-]*)?$/, 'an address is like ops@example.org or root');
 
-/** How long a warning must last before it is sent. It is also the least time between two messages. */
+/** How long a warning must last before it is sent. It is also the minimum time between two messages. */
 const afterSeconds = z.int().min(1).max(3600, 'the longest time is 1h').default(60);
 
-/** What an admin says about a channel. Each file must exist on every server. */
+/** The settings that an admin gives a channel. Each file must exist on every server. */
 export const channelSettingsSchema = z.discriminatedUnion('type', [
   z.strictObject({
     type: z.enum(['webhook', 'ntfy']),
@@ -42,13 +44,13 @@ export const channelSettingsSchema = z.discriminatedUnion('type', [
     afterSeconds,
   }),
 ]);
-/** What an admin says about a channel. */
+/** The settings that an admin gives a channel. */
 export type ChannelSettings = z.infer<typeof channelSettingsSchema>;
 
 /** A warning as a channel stores it. */
 export const storedWarningSchema = warningSchema.extend({ message: z.string().max(NOTICE_TEXT_MAX) });
 
-/** One piece of news. `index` is its entry in the log. */
+/** One item in a channel's queue: a warning began, a warning ended, or a test. `index` is its entry in the log. */
 const noticeSchema = z.strictObject({
   index: z.int().min(1),
   atMs: z.number(),
@@ -56,7 +58,7 @@ const noticeSchema = z.strictObject({
   /** Absent in a test. */
   warning: storedWarningSchema.optional(),
 });
-/** One piece of news. */
+/** One item in a channel's queue: a warning began, a warning ended, or a test. */
 export type Notice = z.infer<typeof noticeSchema>;
 
 export const channelSchema = z.strictObject({
@@ -93,7 +95,7 @@ export function noticesOf({ queue }: Channel, index: number): Notice[] {
   return queue.filter((notice) => notice.index < index);
 }
 
-/** Whether a user waits for one of these notices. */
+/** Whether the notices include a test, whose result a user is waiting for. */
 export function hasTest(notices: readonly Notice[]): boolean {
   return notices.some(({ event }) => event === 'test');
 }

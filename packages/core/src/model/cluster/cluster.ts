@@ -39,7 +39,7 @@ export const clusterSettingsSchema = z.strictObject({
   reserveStopped: since(8, 'refuse', z.boolean().optional()),
   /** Virtual CPUs per thread, on hosts that configure neither `overcommit.vcpu` nor `capacity.vcpu`. 1 when absent. */
   vcpuOvercommit: since(6, 'refuse', overcommitSchema.optional()),
-  /** The address that follows the leader. Absent or empty for none. */
+  /** The cluster's virtual IP, which follows the leader. Absent or empty for none. */
   address: since(3, 'refuse', z.union([z.literal(''), addressSchema]).optional()),
 });
 /** Settings for voters, leases and placement. */
@@ -110,7 +110,10 @@ export const clusterSchema = z.strictObject({
   settings: clusterSettingsSchema,
   /** The longest time in ms that a leader ever had to wait for a lease to expire, if longer than the default. */
   longestLeaseMs: z.int().optional(),
-  /** Wall clock at which it last came back from an outage of the whole cluster, while it had VMs with a limit of loss. */
+  /**
+   * The wall-clock time at which the whole cluster last came back from an outage, while it had VMs with a maximum data
+   * loss.
+   */
   resumedAtMs: z.number().optional(),
   /** Index of the last change to a policy, or to what a project approves. Absent before the first. */
   accessIndex: z.int().optional(),
@@ -118,7 +121,7 @@ export const clusterSchema = z.strictObject({
   recoveryRecipient: recipientSchema.optional(),
   /** The versions of nixpkgs and microvm.nix for new builds. Absent before the first build. */
   sources: clusterSourcesSchema.optional(),
-  /** The link profiles of users. Absent before the first. */
+  /** The link profiles that users have defined. Absent before the first. */
   linkProfiles: z.array(ownProfileSchema).max(PROFILES_MAX).optional(),
   /** The host that got the last VM placed by `round-robin`. */
   lastTurnHostId: z.int().min(1).optional(),

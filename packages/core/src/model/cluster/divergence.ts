@@ -1,4 +1,7 @@
-/** A host whose state differs from the state of others. See `docs/internals/decisions/state-comparison.md`. */
+/**
+ * Records a divergence: a host's replicated state differs from that of other hosts. Its witnesses are the servers that
+ * had the majority's state. See `docs/internals/decisions/state-comparison.md`.
+ */
 import { z } from 'zod';
 
 /** The first command format in which hosts compare their states. */

@@ -1,7 +1,7 @@
 /** Work of n3x itself that the state machine keeps refusing. */
 import { z } from 'zod';
 
-/** Maximum length of each text. */
+/** Maximum length of a refusal's `work` and `message`. */
 export const REFUSAL_TEXT_MAX = 512;
 
 /** A lasting refusal, with its error. */

@@ -1,4 +1,4 @@
-/** Sources of guests in words, for events, n3xctl and the web page. */
+/** Formats the sources that guests are built from (nixpkgs and microvm.nix), for events, n3xctl and the web page. */
 
 import { firstFew } from '../../base/first-few.ts';
 import type { Pin, SourceRole } from '../vm/built.ts';
@@ -7,13 +7,13 @@ import type { ClusterSources, SourceRefs } from './sources.ts';
 /** What people call the sources. */
 export const SOURCE_NAMES: Readonly<Record<SourceRole, string>> = { nixpkgs: 'nixpkgs', microvm: 'microvm.nix' };
 
-/** Seconds since 1970 of the last change, if the reference says. */
+/** Returns the `lastModified` of a flake reference in seconds since 1970, if it has one. */
 function timeOf(ref: string): number | undefined {
   const seconds = Number(/[?&]lastModified=(\d{1,11})(?:&|$)/.exec(ref)?.[1] ?? 0);
   return seconds === 0 ? undefined : seconds;
 }
 
-/** The day of a time in seconds since 1970, in UTC. */
+/** Formats a time in seconds since 1970 as a UTC date, like `2026-08-02`. */
 function dayOf(seconds: number): string {
   let year = 1970;
   let month = 0;
@@ -42,7 +42,7 @@ export function pinText(pin: Pin): string {
   return `${revisionText(pin)}, from ${pin.ref.replace(/^(path:[^?]*)\?.*/, '$1')}`;
 }
 
-/** A host, as far as its sources go. */
+/** The fields of a host that tell which sources it is configured with. */
 interface ConfiguredHost {
   readonly name: string;
   readonly facts?: { readonly sources?: SourceRefs | undefined } | null | undefined;
@@ -51,7 +51,10 @@ interface ConfiguredHost {
 /** Maximum number of hosts that a note names. */
 const HOSTS_NAMED = 5;
 
-/** Says which hosts are configured with another source than the cluster's, as after a rollout. Undefined if none is. */
+/**
+ * Returns a note that names the hosts whose configured source differs from the cluster's, as after a rollout. Undefined
+ * if there are none.
+ */
 export function otherSourcesText(
   sources: ClusterSources | undefined,
   role: SourceRole,

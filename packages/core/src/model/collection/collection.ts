@@ -1,4 +1,7 @@
-/** Collections. A collection is the group of objects that one set of files declares. Each object names its own. */
+/**
+ * Collections. A collection is the group of objects that one set of files declares. Each object records the collection
+ * that it belongs to.
+ */
 import { z } from 'zod';
 import { vmNameSchema } from '../vm/vm-name.ts';
 
@@ -16,7 +19,7 @@ export const DECLARED_KINDS = [
 /** A kind that files can declare. */
 export type DeclaredKind = (typeof DECLARED_KINDS)[number];
 
-/** Whether command format 5 and its n3xctl know this kind in files. */
+/** Whether this is one of the original kinds, which files could already declare in command format 5 and its n3xctl. */
 export function isFirstKind(kind: unknown): boolean {
   return kind === 'network' || kind === 'project' || kind === 'vm' || kind === 'vmset';
 }
@@ -30,6 +33,6 @@ export const collectionNameSchema = vmNameSchema;
 /** The collection that an object belongs to. */
 export const collectionMarkSchema = z.strictObject({
   name: collectionNameSchema,
-  /** Hash of the object's settings after the last apply. Another hash means drift. */
+  /** Hash of the object's settings after the last apply. A different hash means drift. */
   digest: z.int(),
 });

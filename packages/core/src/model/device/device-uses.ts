@@ -1,11 +1,14 @@
-/** The devices in a spec, and their mappings. It needs no schema, so the web page can import it. */
+/**
+ * Helpers for the devices that a VM's spec uses, and for their mappings. A mapping says which hardware or folder a
+ * device is on one host. This file imports no schema, so the web page can import it.
+ */
 
 import type { InlineSource, VmSpec } from '../vm/vm.ts';
 import type { Device, Mapping } from './device.ts';
 
 const NONE: readonly never[] = [];
 
-/** Names of the PCI and USB devices of a spec. Each has one user on a host. */
+/** Names of the PCI and USB devices of a spec. On each host, only one VM can use such a device. */
 export function claimedDevices({ source }: Pick<VmSpec, 'source'>): readonly string[] {
   return (source.kind === 'inline' && source.devices) || NONE;
 }
@@ -21,12 +24,12 @@ export function usedDevices(spec: Pick<VmSpec, 'source'>): readonly string[] {
   return shares.length === 0 ? claimedDevices(spec) : [...claimedDevices(spec), ...shares.map(({ name }) => name)];
 }
 
-/** The type of all its mappings. */
+/** Returns the type of a device, which all its mappings share. */
 export function deviceType({ mappings }: Pick<Device, 'mappings'>): Mapping['type'] {
   return mappings[0]?.type ?? 'folder';
 }
 
-/** What a device is on a host. */
+/** Returns a device's mapping for one host. */
 export function mappingOn(device: Pick<Device, 'mappings'> | undefined, host: string): Mapping | undefined {
   return device?.mappings.find((one) => one.host === host);
 }
@@ -36,7 +39,10 @@ export function isWithin(path: string, directory: string): boolean {
   return `${path}/`.startsWith(directory.endsWith('/') ? directory : `${directory}/`);
 }
 
-/** Whether two mappings of one host may mean the same thing. A guest could replace an inner folder by a link. */
+/**
+ * Whether two mappings of one host may refer to the same hardware or folder. Nested folders overlap, because a guest
+ * could replace the inner folder with a symbolic link.
+ */
 export function overlap(a: Mapping, b: Mapping): boolean {
   if (a.type === 'pci' && b.type === 'pci')
     return a.functions.some(({ address }) => b.functions.some((one) => one.address === address));

@@ -20,7 +20,10 @@ export const deviceNameSchema = nameSchema.max(32, 'the name of a device has at 
 const idSchema = z.string().regex(/^[0-9a-f]{4}:[0-9a-f]{4}$/, 'an id is VENDOR:PRODUCT, like 10c4:ea60');
 /** The serial number of a USB device. */
 export const serialSchema = z.string().regex(/^[ -~]{1,126}$/, 'a serial number has 1 to 126 characters of ASCII');
-/** virtiofsd reads commas, `=` and backslashes, and systemd `$`, `%` and quotes. */
+/**
+ * The path of a shared folder. It excludes what virtiofsd interprets (commas, `=` and backslashes) and what systemd
+ * interprets (`$`, `%` and quotes).
+ */
 export const folderSchema = z
   .string()
   .max(512)
@@ -72,7 +75,7 @@ export type Mapping = z.infer<typeof mappingSchema>;
 /** A mapping with the name of its device. */
 export type NamedMapping = Mapping & { readonly name: string };
 
-/** What an admin says about a device. */
+/** The settings that an admin gives a device. */
 export const deviceFields = {
   name: deviceNameSchema,
   /** One for each host, all of one type. */
@@ -81,7 +84,10 @@ export const deviceFields = {
   projects: z.array(projectNameSchema).max(DEVICE_HOSTS_MAX),
 };
 
-/** A VM no longer has the device on this host, but a process of `generation` or an earlier one may. */
+/**
+ * A claim that a VM has given up on this host. A process of the VM from `generation` or earlier may still hold the
+ * device.
+ */
 const formerClaimSchema = z.strictObject({
   hostId: z.int().min(1),
   vm: vmNameSchema,
@@ -93,7 +99,7 @@ const formerClaimSchema = z.strictObject({
 /** A claim that lasts until its host releases it. */
 export type FormerClaim = z.infer<typeof formerClaimSchema>;
 
-/** A device. A VM claims it by its assignment, and by the target of its move. */
+/** A device. A VM claims it on the host that it is assigned to, and on the target host of its move. */
 export const deviceSchema = z.strictObject({
   kind: z.literal('device'),
   ...deviceFields,

@@ -3,11 +3,11 @@ import { flakeRefSchema } from '../names.ts';
 
 /** A name or an IPv6 address, and perhaps a port. A name cannot begin with `-`, which ssh would take for an option. */
 const SERVER = /(?:\w[\w.-]*|\[[\da-fA-F:.]+\])(?::\d{1,5})?/.source;
-/** Only ssh has a user name, and no URL a password. */
+/** A URL may have a user name only with ssh, and never a password. */
 const GIT_URL = new RegExp(`^git\\+(?:(?:ssh://(?:\\w[\\w.-]*@)?|https?://)${SERVER}|file://)/[^?]+$`);
 const BRANCH_NAME = /^(?!.*(?:\.\.|\/[./]|\.lock(?:\/|$)|[./]$))\w[\w./+-]{0,199}$/;
 const PARAMETERS: readonly string[] = ['ref', 'dir', 'submodules'];
-/** The characters that `&rev=COMMIT` adds. */
+/** The number of characters that `&rev=COMMIT` adds. */
 const PIN_LENGTH = 45;
 
 /** The parts of a reference that Git needs. */
@@ -55,7 +55,7 @@ export function pinned(flake: string, commit: string): string {
   return `${flake}&rev=${commit}`;
 }
 
-/** The id of a commit as people write it. */
+/** Abbreviates a commit id to seven characters. */
 export function shortCommit(commit: string): string {
   return commit.slice(0, 7);
 }

@@ -1,6 +1,8 @@
 /**
- * A follow keeps hosts and collections at the newest commit of a branch. It only decides when: rollouts and applies do the
- * work. See `docs/internals/decisions/follows.md`.
+ * The record of a follow, which keeps hosts and collections at the newest commit of a branch. A follow only decides
+ * when to deploy: a rollout updates the hosts, and then a series of steps, each one apply, updates the collections. A
+ * "change" is the deployment of one commit, and a "guest" here is a VM or a set. See
+ * `docs/internals/decisions/follows.md`.
  */
 import { z } from 'zod';
 import { collectionNameSchema, DECLARED_KINDS, DECLARED_MAX } from '../collection/collection.ts';
@@ -31,19 +33,22 @@ export const SUBJECT_MAX = 100;
 
 /** Maximum number of notes that a follow keeps of one commit. */
 export const FOLLOW_NOTES_MAX = 32;
-/** The first command format in which follows build guests ahead, spare the unwell, retry and catch up. */
+/**
+ * The first command format in which follows build guests in advance, do not wait for guests that were already
+ * unhealthy, retry, and let hosts and guests catch up.
+ */
 export const UNATTENDED_SINCE = 8;
 
 /** The full id of a Git commit. */
 export const commitSchema = z.string().regex(/^[0-9a-f]{40}$/, 'the id of a commit has 40 hex digits');
 const message = z.string().max(FOLLOW_TEXT_MAX);
 
-/** A commit as people know it. */
+/** A commit's id and subject line. */
 export const namedCommitSchema = z.strictObject({ commit: commitSchema, subject: z.string().max(SUBJECT_MAX) });
-/** A commit as people know it. */
+/** A commit's id and subject line. */
 export type NamedCommit = z.infer<typeof namedCommitSchema>;
 
-/** What an admin says about a follow. */
+/** The settings that an admin gives a follow. */
 export const followSettingsSchema = z.strictObject({
   flake: branchSchema,
   /** Time between two fetches. */
@@ -58,7 +63,10 @@ export const followSettingsSchema = z.strictObject({
   take: z.literal(true).optional(),
   /** Set if it leaves all hosts alone. */
   skipsHosts: z.literal(true).optional(),
-  /** What a failure takes back: only what has `failed`, or `all` of the commit. Absent in a follow from before format 8: all. */
+  /**
+   * What a failure rolls back: only what has `failed`, or `all` of the commit. It is absent in a follow from before
+   * command format 8, which rolls back everything.
+   */
   rollback: since(8, 'refuse', z.enum(['failed', 'all']).optional()),
   /** The options of its rollouts. An absent one has the default of a rollout. */
   rollout: rolloutSpecSchema
@@ -66,7 +74,7 @@ export const followSettingsSchema = z.strictObject({
     .extend({ select: labelsSchema })
     .partial(),
 });
-/** What an admin says about a follow. */
+/** The settings that an admin gives a follow. */
 export type FollowSettings = z.infer<typeof followSettingsSchema>;
 
 /** New values for some settings. Null turns a setting off. Options of the rollout that it does not name stay. */
@@ -99,13 +107,14 @@ const plannedBuildSchema = z.strictObject({
   guest: referenceSchema,
   /** Its likely host, for as long as it does not exist. */
   hostId: z.int().min(1),
+  /** The host that the VM will probably get. It is used only while the VM does not exist. */
   uid: z.string().max(64),
   spec: vmSpecSchema,
   allocation: allocationSchema,
   hardware: z.int().optional(),
 });
 
-/** How such a build has ended. `retrying`: it has failed for a reason that may pass. */
+/** The result of a build in advance. `retrying`: it has failed for a reason that may be temporary. */
 export const buildReportSchema = z.strictObject({ result: z.enum(['built', 'failed', 'retrying']), message });
 
 const aheadBuildSchema = plannedBuildSchema.extend({
@@ -121,7 +130,10 @@ export const followItemSchema = referenceSchema.extend({
   fields: z.array(z.string().max(128)).max(4),
   /** Its declaration as JSON, which only the API reads. Absent for `delete`, and once the step is applied. */
   text: z.string().max(CHANGE_LENGTH_MAX).optional(),
-  /** Set if it gets an empty volume, although a former guest has left one. That waits for an approval. */
+  /**
+   * Set if the object gets an empty volume, although a former guest has left a volume behind. The step then waits for
+   * an approval.
+   */
   startsEmpty: since(8, 'omit', z.literal(true).optional()),
 });
 /** One object that a step changes. */
@@ -146,7 +158,7 @@ export const followedCollectionSchema = z.strictObject({
   objects: z.array(referenceSchema.extend({ digest: z.int().optional() })).max(DECLARED_MAX),
 });
 
-/** What a commit means for the cluster. */
+/** The plan for deploying a commit. */
 export const commitPlanSchema = z.strictObject({
   /** The hosts that it has a configuration for. */
   hosts: z.array(nameSchema).max(ROLLOUT_HOSTS_MAX),
@@ -155,10 +167,10 @@ export const commitPlanSchema = z.strictObject({
   builds: since(8, 'omit', z.array(plannedBuildSchema).max(FOLLOWED_OBJECTS_MAX).optional()),
   /** Warnings come first. */
   notes: since(8, 'omit', notesSchema.optional()),
-  /** The guests that keep their rollback, because the commit still has the build that they have left. */
+  /** The guests that stay rolled back, because the commit still has the build that they were rolled back from. */
   held: since(8, 'omit', referencesSchema.optional()),
 });
-/** What a commit means for the cluster. */
+/** The plan for deploying a commit. */
 export type CommitPlan = z.infer<typeof commitPlanSchema>;
 
 /** An object that a step has started, rebuilt or deleted. `revision` is the revision that it has given to a set. */
@@ -166,21 +178,27 @@ const watchedSchema = referenceSchema.extend({ isDeleted: z.literal(true).option
 /** An object that must be ready, or gone, before the next step. */
 export type Watched = z.infer<typeof watchedSchema>;
 
-/** One commit on its way. */
+/** The deployment of one commit, while it is in progress. */
 const changeSchema = z.strictObject({
   ...namedCommitSchema.shape,
   ...commitPlanSchema.shape,
   builds: z.array(aheadBuildSchema).max(FOLLOWED_OBJECTS_MAX).optional(),
-  /** Set if the commit has ended before, and now only goes to what has stayed behind. */
+  /**
+   * Set if the commit's deployment has already ended once, and this run only updates the hosts and guests that stayed
+   * behind.
+   */
   catchesUp: z.literal(true).optional(),
-  /** The guests of its steps that were unwell when it began. */
+  /** The guests in its steps that were already unhealthy when the deployment began. */
   unwell: referencesSchema.optional(),
-  /** The guests that have got their declaration, and that it has not waited for. */
+  /** The guests that have received their new declaration, but that the deployment has not waited for. */
   spared: referencesSchema.optional(),
   /** The flake at this commit. */
   flake: flakeRefSchema,
   sinceMs: z.number(),
-  /** `planned`: nothing has changed yet. Then come the hosts, and then the steps. After a failure, both go back. */
+  /**
+   * `planned`: nothing has changed yet. The hosts are updated next, and then the steps are applied. After a failure,
+   * `stepsBack` and `hostsBack` roll them back.
+   */
   phase: z.enum(['planned', 'hosts', 'steps', 'stepsBack', 'hostsBack']),
   rollout: z.strictObject({ name: nameSchema, createdIndex: z.int().min(1) }).optional(),
   approved: z.literal(true).optional(),
@@ -190,23 +208,23 @@ const changeSchema = z.strictObject({
   opening: openingSchema.optional(),
   /** How many steps are applied. */
   applied: z.int().min(0),
-  /** The steps that take the applied ones back. The last one comes first. */
+  /** The steps that undo the applied steps. They run from the end of the list. */
   undo: z.array(followStepSchema).max(FOLLOWED_OBJECTS_MAX),
   /** Set while the objects of the step at this log index are not ready. */
   gate: z.strictObject({ index: z.int().min(1), watched: z.array(watchedSchema).max(DECLARED_MAX) }).optional(),
-  /** Why it goes back. */
+  /** Why the deployment is being rolled back. */
   failure: message.optional(),
-  /** Set if only a part goes back: what has `failed`, or the `hosts` too. */
+  /** Set if only a part is rolled back: what has `failed`, or the `hosts` too. */
   takesBack: z.enum(['failed', 'hosts']).optional(),
-  /** The first thing that it could not delete, or could not take back. */
+  /** The first thing that the deployment could not delete or roll back. */
   leftover: z.strictObject({ message }).optional(),
 });
-/** One commit on its way. */
+/** The deployment of one commit, while it is in progress. */
 export type Change = z.infer<typeof changeSchema>;
 
 /**
- * What became of a commit. `returned`: it failed, and its changes were taken back. `replaced`: the branch had moved on
- * while it waited. The others are refusals, which change nothing.
+ * What became of a commit. `returned`: it failed, and was rolled back. `replaced`: the branch moved on while the commit
+ * waited. `unsigned`, `rewritten` and `refused` are refusals, which change nothing.
  */
 export const outcomeSchema = namedCommitSchema.extend({
   result: z.enum(['deployed', 'returned', 'replaced', 'unsigned', 'rewritten', 'refused']),
@@ -256,9 +274,12 @@ export const followSchema = z.strictObject({
     .array(lagSchema)
     .max(ROLLOUT_HOSTS_MAX + FOLLOWED_OBJECTS_MAX)
     .optional(),
-  /** The guests that have failed with their last new build, the latest failure last. They come last, so that they do not hold the others again. */
+  /**
+   * The guests whose last new build has failed, the latest failure last. They are deployed last, so that they do not
+   * hold up the others again.
+   */
   failed: referencesSchema.optional(),
-  /** The notes of the last commit that had some and has begun, with the time of its end. */
+  /** The notes of the last commit that had notes and began to deploy, with the time at which that deployment ended. */
   noted: z.strictObject({ commit: commitSchema, atMs: z.number(), notes: notesSchema }).optional(),
   /** The last head of the branch that it has dealt with. Absent at first, and after a user has asked for another try. */
   head: commitSchema.optional(),
@@ -270,7 +291,7 @@ export const followSchema = z.strictObject({
   retries: z.literal(true).optional(),
   /** The last commit that was deployed completely. */
   deployed: namedCommitSchema.extend({ atMs: z.number(), collections: commitPlanSchema.shape.collections }).optional(),
-  /** The hosts that have got a system from it. `runs` is set while a host reports another system. */
+  /** The hosts to which the follow has deployed a system. `runs` is set while a host reports a different system. */
   hosts: z
     .array(
       z.strictObject({
@@ -281,7 +302,10 @@ export const followSchema = z.strictObject({
       }),
     )
     .max(ROLLOUT_HOSTS_MAX),
-  /** Objects that still have the declaration of a commit that has failed or was replaced. `isStopped`: it has created this guest, and stopped it. */
+  /**
+   * Objects that still have their declaration from a commit that has failed or was replaced. `isStopped`: the follow
+   * has created this guest, and then stopped it.
+   */
   strays: z
     .array(referenceSchema.extend({ commit: commitSchema, isStopped: z.literal(true).optional() }))
     .max(FOLLOWED_OBJECTS_MAX),
@@ -303,7 +327,7 @@ export const followSchema = z.strictObject({
   outcomes: z.array(outcomeSchema).max(OUTCOMES_MAX),
 });
 export type Follow = z.infer<typeof followSchema>;
-/** A follow with a commit on its way. */
+/** A follow that is deploying a commit. */
 export type Changing = Follow & { readonly change: Change };
 
 interface Named {
@@ -311,7 +335,7 @@ interface Named {
   readonly name: string;
 }
 
-/** Whether it has a commit on its way. */
+/** Whether a follow is deploying a commit. */
 export function isChanging(follow: Follow): follow is Changing {
   return follow.change !== undefined;
 }
@@ -321,7 +345,7 @@ export function hasBegun({ change }: Pick<Follow, 'change'>): boolean {
   return change !== undefined && change.phase !== 'planned';
 }
 
-/** Whether a change is being taken back. */
+/** Whether a deployment is being rolled back. */
 export function goesBack({ phase }: Change): boolean {
   return phase === 'stepsBack' || phase === 'hostsBack';
 }
@@ -336,13 +360,13 @@ export function isAmong(list: readonly Named[] | undefined, { kind, name }: Name
   return list?.some((one) => one.kind === kind && one.name === name) === true;
 }
 
-/** The commits whose notes a user sees: the one on its way, and the last one that had some. */
+/** Returns the commits whose notes a user sees: the one being deployed, and the last one that had notes. */
 export function notedCommits({ change, noted }: Follow): { commit: string; notes: FollowNote[]; atMs?: number }[] {
   const coming = change?.notes === undefined ? [] : [{ commit: change.commit, notes: change.notes }];
   return noted === undefined || noted.commit === coming[0]?.commit ? coming : [...coming, noted];
 }
 
-/** The step that is applied next, forwards or back. */
+/** Returns the next step to apply. During a rollback, that is the next undo step. */
 export function nextStepOf({ phase, steps, applied, undo }: Change): FollowStep | undefined {
   if (phase === 'stepsBack') return undo.at(-1);
   return phase === 'steps' ? steps[applied] : undefined;

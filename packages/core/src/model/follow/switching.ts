@@ -1,4 +1,7 @@
-/** Updates that switch a running NixOS guest in place. n3xctl uses this too, so it loads no schemas. */
+/**
+ * Time limits and conditions for a switch: an update that activates a new NixOS system in a running guest, without a
+ * restart. n3xctl uses this too, so it loads no schemas.
+ */
 import type { VmSpec, VmStatus } from '../vm/vm.ts';
 
 /** The reason in the status of a running VM during a switch. */
@@ -6,7 +9,10 @@ export const SWITCHING = 'Switching';
 
 /** Minimum time in seconds for a switch. A limit that suits a fast boot may be shorter than the wait for failing units. */
 const SWITCH_SECONDS_MIN = 20;
-/** Further time in seconds for the verdict to pass through the log. It covers an election, or a restart of n3xd. */
+/**
+ * Extra time in seconds for the result of a switch to pass through the log. It covers an election, or a restart of
+ * n3xd.
+ */
 const CONFIRM_SECONDS = 60;
 const ACTIVATION_FACTOR = 5;
 
@@ -16,24 +22,27 @@ export function switchSeconds({ readyTimeoutSeconds }: Pick<VmSpec, 'readyTimeou
 }
 
 /**
- * Time in seconds for the activation. It waits for every service that starts, and the way back would put the previous version on a
- * database that is half converted.
+ * Returns the time limit in seconds for the activation. It is generous, because the activation waits for every service
+ * that starts, and an early rollback could run the previous version on a half-converted database.
  */
 export function activationSeconds(spec: Pick<VmSpec, 'readyTimeoutSeconds'>): number {
   return ACTIVATION_FACTOR * switchSeconds(spec);
 }
 
-/** Time in seconds after the activation, or after its limit, at which a guest goes back by itself. */
+/** Returns the time in seconds after the activation, or after its limit, at which a guest rolls back by itself. */
 export function timerSeconds(spec: Pick<VmSpec, 'readyTimeoutSeconds'>): number {
   return switchSeconds(spec) + CONFIRM_SECONDS;
 }
 
-/** The runner whose system the guest runs. Undefined without a process. */
+/** Returns the runner whose system the guest runs. Undefined if the VM has no process. */
 export function activeRunner(status: Pick<VmStatus, 'bootedRunner' | 'switchedRunner'>): string | undefined {
   return status.switchedRunner ?? status.bootedRunner;
 }
 
-/** Why no guest with this spec can switch, as a text to follow "because". */
+/**
+ * Returns why a guest with this spec cannot switch, as a clause to follow "because". Undefined if the spec does not
+ * prevent it.
+ */
 export function switchObstacle({ source }: VmSpec): string | undefined {
   if (source.kind === 'flake' || source.hypervisor === 'qemu') return undefined;
   return withoutAgentText(source.hypervisor);

@@ -9,7 +9,10 @@ const FIRST_WEEKDAY = 3;
 
 const timeSchema = z.string().regex(/^(?:[01]\d|2[0-3]):[0-5]\d$/, 'a time of the day is like 03:00');
 
-/** It opens at `from` on each of its days. It closes at `until`, on the next day unless that time is later than `from`. */
+/**
+ * A window opens at `from` on each of its days, and closes at `until`. If `until` is not later than `from`, it closes
+ * on the next day.
+ */
 export const windowSchema = z.strictObject({
   days: z.array(z.enum(WEEKDAYS)).min(1).max(WEEKDAYS.length),
   from: timeSchema,

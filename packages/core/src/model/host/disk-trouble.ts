@@ -10,7 +10,7 @@ export const diskTroubleSchema = z.strictObject({
   id: z.string().max(64),
   /** Whether it loses data or expects to. Otherwise it only shows damage or wear. */
   isFailing: z.boolean(),
-  /** Names the disk, the problem and the way out. */
+  /** Names the disk, the problem and the remedy. */
   message: z.string().max(512),
 });
 /** A disk with a problem. */

@@ -30,7 +30,10 @@ export const drainOutcomeSchema = z.enum(['drained', 'stuck', 'expired']);
 export const drainSchema = z.strictObject({
   mode: drainModeSchema,
   parallel: drainParallelSchema,
-  /** An operator has said that the host is off, so its VMs do not wait for their grace. It ends when the host is back. */
+  /**
+   * Set if an operator has declared the host to be off, so its VMs skip their grace period. It ends when the host is
+   * back.
+   */
   isOff: z.literal(true).optional(),
   /** Raft index of the request. Identifies this drain among all drains of the host. */
   index: z.int().min(1),
@@ -43,7 +46,10 @@ export const drainSchema = z.strictObject({
   outcome: drainOutcomeSchema.optional(),
   /** VMs left on the host when `outcome` was set. */
   left: z.int().min(0).optional(),
-  /** Which VMs stayed and why, when `outcome` was set. Without one: the sets and failed VMs that it waits for. */
+  /**
+   * With an `outcome`: which VMs stayed and why. Without an `outcome`: the sets and failed VMs that the drain waits
+   * for.
+   */
   message: z.string().max(1024).optional(),
 });
 export type Drain = z.infer<typeof drainSchema>;

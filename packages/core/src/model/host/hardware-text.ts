@@ -1,16 +1,19 @@
-/** Hardware in words. n3xctl and the page use this, so it loads no schemas. */
+/** Formats a host's hardware for display. n3xctl and the web page use this, so it loads no schemas. */
 
 import { roughSizeMib } from '../quantity.ts';
 import type { HostHardware } from './hardware.ts';
 
-/** The module in `nix/hardware` that suits a machine. n3x never applies it. */
+/**
+ * Returns the name of the module in `nix/hardware` that suits a machine. It is only a suggestion, which n3x never
+ * applies.
+ */
 export function suggestedProfile({ model, cpu }: Pick<HostHardware, 'model' | 'cpu'>): string {
   if (/\bOrin Nano\b/.test(model)) return 'jetson-orin-nano';
-  // The other processors of the same design too.
+  // The N100 profile also suits the other processors of the same design.
   return /^Intel.*\bN(?:95|97|100|150|200|250|300|305|350|355)\b/.test(cpu) ? 'intel-n100' : 'generic';
 }
 
-/** A disk by its serial number. */
+/** Formats a disk as its serial number, with its size and model in brackets. */
 export function diskText({ serial, model, sizeMib, uuid }: HostHardware['disks'][number]): string {
   const about = [roughSizeMib(sizeMib), model, uuid && 'formatted'].filter(Boolean);
   return `${serial || 'no serial number'} (${about.join(', ')})`;

@@ -1,4 +1,7 @@
-/** What a machine says about its hardware. Non-members send it too, so every text is short and printable. */
+/**
+ * The hardware that a machine reports. Machines outside the cluster send it too, so every string is short and
+ * printable.
+ */
 
 import { z } from 'zod';
 import { nixSystemSchema } from '../names.ts';
@@ -45,7 +48,10 @@ export const bareMachineSchema = hostHardwareSchema.extend({
     diskSchema.extend({
       /** The labels of its partitions. */
       labels: list(text),
-      /** What it may share with other disks: `zfs:POOL`, `lvm:GROUP`, `md:ARRAY`, `btrfs:UUID`. */
+      /**
+       * The pools and arrays that the disk may share with other disks: `zfs:POOL`, `lvm:GROUP`, `md:ARRAY`,
+       * `btrfs:UUID`.
+       */
       pools: list(text),
       isMounted: z.boolean(),
     }),

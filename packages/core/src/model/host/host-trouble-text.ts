@@ -1,4 +1,7 @@
-/** The troubles of hosts in words. This file has no schema, so that n3xctl and the page can load it cheaply. */
+/**
+ * The messages for a host that answers but does not keep up with the log. This file has no schema, so that n3xctl and
+ * the web page can load it cheaply.
+ */
 import type { HostTrouble } from './host-trouble.ts';
 
 /** Text to follow the name of the host. Events have it, so it is part of the replicated state. */

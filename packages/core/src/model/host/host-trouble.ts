@@ -1,4 +1,4 @@
-/** Why a host is of no use although the leader hears it. */
+/** The reasons why a host counts as unreachable although its messages reach the leader. */
 import { z } from 'zod';
 import { since } from '../since.ts';
 

@@ -55,7 +55,10 @@ export const hostFactsSchema = z.strictObject({
   fence: z.strictObject({ works: z.boolean(), message: z.string().max(256) }).optional(),
   /** Set if the kernel's watchdog resets the host when fencing fails; see `kernel-watchdog.ts`. */
   resetSeconds: since(8, 'omit', z.int().min(1).max(600).optional()),
-  /** The last VM that was frozen late, by how many ms, and when by the wall clock. Absent if this n3xd knows of none. */
+  /**
+   * The last VM that was frozen late, by how many ms, and when by the wall clock. Absent if the host's n3xd knows of
+   * none.
+   */
   lateFreeze: since(8, 'omit', z.strictObject({ vm: z.string().max(128), lateMs: z.int(), atMs: z.int() }).optional()),
   /** Its pools as detected. Absent when it has not looked. */
   pools: z.array(poolFactsSchema).max(POOLS_MAX).optional(),
@@ -67,7 +70,7 @@ export const hostFactsSchema = z.strictObject({
     'omit',
     z.strictObject({ vms: z.array(z.string().max(64)).max(64), volumes: z.int().min(0) }).optional(),
   ),
-  /** What it created after the state that a recovery went back to: microVMs by name, volumes as `POOL/UID`. */
+  /** What the host created after the state that a recovery restored: microVMs by name, volumes as `POOL/UID`. */
   unrecorded: since(7, 'omit', z.strictObject({ vms: unrecordedSchema, volumes: unrecordedSchema }).optional()),
   /** The data that removals have set aside on it, as `OWNER@DATE-TIME`, the newest first. */
   setAside: since(8, 'omit', z.array(z.string().max(128)).max(SET_ASIDE_MAX).optional()),
@@ -243,8 +246,9 @@ export interface Resources {
   readonly memoryMib: number;
 }
 
-function given(has: number, reserve: number, overcommit: number | undefined): number {
-  return Math.floor(Math.max(0, has - reserve) * (overcommit ?? 1));
+/** Returns the amount of a resource that VMs may use: the total minus the reserve, times the overcommit factor. */
+function usable(total: number, reserve: number, overcommit: number | undefined): number {
+  return Math.floor(Math.max(0, total - reserve) * (overcommit ?? 1));
 }
 
 /** Resources of a host that VMs may use, overcommit included. Zero before its first report. */
@@ -253,7 +257,7 @@ export function hostCapacity(host: Host): { vcpu: number; memoryMib: number } {
   if (facts === undefined) return { vcpu: 0, memoryMib: 0 };
   const { capacity, reserve, overcommit } = settings;
   return {
-    vcpu: given(capacity.vcpu ?? facts.vcpu, reserve.vcpu, vcpuFactor(host)),
-    memoryMib: given(capacity.memoryMib ?? facts.memoryMib, reserve.memoryMib, overcommit?.memory),
+    vcpu: usable(capacity.vcpu ?? facts.vcpu, reserve.vcpu, vcpuFactor(host)),
+    memoryMib: usable(capacity.memoryMib ?? facts.memoryMib, reserve.memoryMib, overcommit?.memory),
   };
 }

@@ -1,7 +1,7 @@
 /**
- * How long a host's lease lasts. The host and the leader each count on their own boot clock and never look at a wall
- * clock. The host counts short, from when it *sent* the renewal. The leader counts long, from when it *received* it. So
- * everything fenced on the host has stopped before the leader places it elsewhere.
+ * How long a host's lease lasts. The host and the leader each measure it on their own boot clock, never on a wall
+ * clock. The host uses a shorter limit, from when it *sent* the renewal. The leader uses a longer one, from when it
+ * *received* it. So everything fenced on the host has stopped before the leader places it elsewhere.
  */
 import type { ClusterSettings } from '../cluster/cluster.ts';
 
@@ -24,7 +24,7 @@ const CLOCK_STEP_MS = 10;
 /** Renewals per lease lifetime. One or two may be lost without harm. */
 const RENEWALS = 4;
 
-/** The timing in force. */
+/** Returns the cluster's lease timing, with defaults for absent settings. */
 export function leaseTimingOf(settings: ClusterSettings | undefined): LeaseTiming {
   const { ttlMs, clockError, fenceMarginMs } = DEFAULT_LEASE_TIMING;
   return {

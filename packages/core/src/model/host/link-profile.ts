@@ -1,4 +1,7 @@
-/** Link profiles: named descriptions of a network's effects. The simulator and the links of real guests use the same ones. */
+/**
+ * Link profiles: named sets of network conditions (latency, bandwidth, loss). The simulator uses them, and so does
+ * traffic shaping on the links of real guests.
+ */
 
 /**
  * A one-way delay in ms: uniform in `[minMs, maxMs]`, or up to `slowMs` in `slowPermille` of all cases. `curve`
@@ -80,7 +83,7 @@ export const SHAPES = ['constrained', 'lossy', 'satellite'] as const satisfies r
 /** A profile that shapes the link of a guest. */
 export type Shape = (typeof SHAPES)[number];
 
-/** The figures of a profile, without the limits of the transport. */
+/** A profile's parameters (latency, bandwidth, loss and so on), without its name and the transport's queue limits. */
 export type LinkFigures = Omit<LinkProfile, 'name' | 'maxBytes' | 'maxMessages'>;
 
 /** A profile that a user has created. It never changes. */
@@ -90,14 +93,14 @@ export interface OwnProfile {
   readonly number: number;
   readonly links: LinkFigures;
 }
-/** How many numbers there are for profiles. */
+/** The size of the range from which profiles get their `number`. */
 export const PROFILE_NUMBERS = 3_000;
 
-/** The cluster's record, as far as it has profiles. */
+/** The part of the cluster's record that holds the profiles of users. */
 type WithProfiles = { readonly linkProfiles?: readonly OwnProfile[] | undefined } | undefined;
 
-/** The figures of a built-in profile. */
-export function builtInFigures(name: keyof typeof LINK_PROFILES): LinkFigures {
+/** Returns the parameters of a built-in profile. */
+export function builtInParams(name: keyof typeof LINK_PROFILES): LinkFigures {
   const { name: _name, maxBytes: _bytes, maxMessages: _messages, ...links } = LINK_PROFILES[name];
   return links;
 }
@@ -107,13 +110,13 @@ export function findProfile(cluster: WithProfiles, name: string | undefined): Sh
   return SHAPES.find((one) => one === name) ?? cluster?.linkProfiles?.find((one) => one.name === name);
 }
 
-/** The figures of the profile that {@link findProfile} finds. */
-export function figuresOf(cluster: WithProfiles, name: string): LinkFigures | undefined {
+/** Returns the parameters of the profile that {@link findProfile} finds. */
+export function linkParamsOf(cluster: WithProfiles, name: string): LinkFigures | undefined {
   const found = findProfile(cluster, name);
-  return typeof found === 'string' ? builtInFigures(found) : found?.links;
+  return typeof found === 'string' ? builtInParams(found) : found?.links;
 }
 
-/** The name of a profile, with its main figures if they are known. */
+/** Formats the name of a profile, with its latency, bandwidth and loss if they are known. */
 export function profileText(name: string, links: LinkFigures | undefined): string {
   if (links === undefined) return name;
   const { latency, bytesPerSecond, lossPermille } = links;

@@ -18,7 +18,9 @@ export const qemuFactsSchema = z.strictObject({
 /** The QEMU of a host. */
 export type QemuFacts = z.infer<typeof qemuFactsSchema>;
 
-/** A number by which versions compare, also at the end of a machine type. */
+/**
+ * Converts a version like `9.2` into a number for comparisons. It also accepts a machine type that ends in a version.
+ */
 export function versionRank(text: string): number {
   const [, major, minor] = /(\d+)\.(\d+)$/.exec(text) ?? [];
   return Number(major) * 100 + Number(minor);
@@ -51,7 +53,7 @@ export function commonMachine({ machine }: Boot, own: QemuFacts, others: readonl
 /** What a host lacks for a VM. */
 export interface QemuProblem {
   readonly lacks: string;
-  /** A command for the user, without the host's name. */
+  /** The remedy to show the user, without the host's name. */
   readonly wayOut: string;
 }
 

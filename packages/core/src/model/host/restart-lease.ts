@@ -7,14 +7,14 @@ import type { ClusterSettings } from '../cluster/cluster.ts';
 import { holderLimitMs, leaderLimitMs, leaseTimingOf } from './lease-timing.ts';
 import { RESTART_LEASE_SECONDS, type Restarting } from './restarting.ts';
 
-/** The setting in force in seconds; 0 for none. */
+/** Returns the configured lifetime of a restart lease in seconds, or the default. 0 means no restart lease. */
 export function restartLeaseSeconds(settings: ClusterSettings | undefined): number {
   return settings?.restartLeaseSeconds ?? RESTART_LEASE_SECONDS;
 }
 
 /**
- * How long the host and the leader count the restart lease, in ms; undefined when it is disabled. Guests that shut down
- * under it get their `stopSeconds` on top, also when it is disabled.
+ * Returns how long the restart lease lasts for the host (`holdMs`) and for the leader (`waitMs`), or undefined if it is
+ * disabled. `stopSeconds` adds time for guests to shut down, and gives a lease even if the setting is disabled.
  */
 export function restartLimits(
   settings: ClusterSettings | undefined,

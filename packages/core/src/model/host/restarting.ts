@@ -10,18 +10,22 @@ export const RESTART_LEASE_MAX_SECONDS = 3_600;
 export const restartLeaseSchema = z.int().min(0).max(RESTART_LEASE_MAX_SECONDS);
 
 /**
- * Why a host holds the longer lease, unless it restarts n3xd. `shutdown`: the whole host goes down. `switch`: it activates
- * another NixOS system. `quorum`: other hosts have announced that they go, and the cluster loses its quorum with them.
+ * Why a host holds the longer lease, other than for a restart of n3xd. `shutdown`: the whole host goes down. `switch`:
+ * it activates another NixOS system. `quorum`: other hosts have announced that they are going down, and the cluster
+ * loses its quorum without them.
  */
 export const restartCauseSchema = z.enum(['shutdown', 'switch', 'quorum']);
 /** Why a host holds the longer lease. */
 export type RestartCause = z.infer<typeof restartCauseSchema>;
 
-/** A host's restart, stored with the host from the promise of the restart lease until the restart is over. */
+/**
+ * A host's restart. It is stored with the host from the promise (the log entry that grants the restart lease) until the
+ * restart is over.
+ */
 export const restartingSchema = z.strictObject({
   /** Index of the promise. Messages that end the restart refer to it. */
   index: z.int().min(1),
-  /** The request of the host; absent after a recovery that could not know the promise. */
+  /** Identifies the host's request. Absent after a recovery that could not know the promise. */
   bootId: z.string().max(64).optional(),
   /** Absent for a restart of n3xd. */
   cause: restartCauseSchema.optional(),

@@ -1,4 +1,4 @@
-/** The shaping of a host as text. This file has no schema, so that n3xctl starts fast. */
+/** Formats the state of a host's traffic shaping. This file has no schema, so that n3xctl starts fast. */
 import { roughDuration } from '../duration.ts';
 import type { HostShape } from './shaping.ts';
 

@@ -1,4 +1,7 @@
-/** What the cluster stores about shaping: the link profiles of users, and the order that shapes a host. */
+/**
+ * What the cluster stores about traffic shaping, which imposes a link profile's latency, bandwidth and loss on real
+ * traffic: the profiles of users, and the order to shape a host.
+ */
 import { z } from 'zod';
 import { nameSchema } from '../names.ts';
 import { PROFILE_NUMBERS } from './link-profile.ts';
@@ -9,8 +12,11 @@ export const PROFILES_MAX = 64;
 const ms = z.number().min(0).max(4_000);
 const permille = z.int().min(0).max(1_000);
 
-/** The figures of one direction of a link, as the simulator's files have them. Real links have no rare long delays. */
-export const linkFiguresSchema = z
+/**
+ * The parameters of one direction of a link, in the format of the simulator's files. Real links do not reproduce the
+ * rare long delays.
+ */
+export const linkParamsSchema = z
   .strictObject({
     latency: z
       .strictObject({ minMs: ms, maxMs: ms, slowPermille: permille, slowMs: ms })
@@ -29,7 +35,7 @@ export const linkFiguresSchema = z
   );
 
 /** A profile as users see it. */
-export const linkProfileSchema = z.strictObject({ name: nameSchema, links: linkFiguresSchema });
+export const linkProfileSchema = z.strictObject({ name: nameSchema, links: linkParamsSchema });
 /** A profile that a user has created. */
 export const ownProfileSchema = linkProfileSchema.extend({ number: z.int().min(0).lt(PROFILE_NUMBERS) });
 
@@ -46,7 +52,7 @@ export const hostShapeSchema = z.strictObject({
   index: z.int().min(1),
   /** Wall clock of the order. For display only. */
   sinceMs: z.number(),
-  /** A host that its shaping cuts off stays at `asked`. */
+  /** A host that is cut off by its own shaping cannot confirm it, and stays at `asked`. */
   step: z.enum(['asked', 'active', 'ending', 'failed']),
   failure: z.string().max(SHAPE_FAILURE_MAX).optional(),
 });

@@ -1,9 +1,15 @@
-/** When a file system that a host needs is short of bytes or inodes, and what to do then. Pools have their reserve instead. */
+/**
+ * Detects when a file system that a host needs is short of bytes or inodes, and suggests a remedy. Pools are not
+ * covered here: they have their own reserve.
+ */
 import { z } from 'zod';
 
 const MIB = 1_048_576;
 const GIB = 1024 * MIB;
-/** A shortage ends at this many times its limit, so that free space around the limit causes no stream of reports. */
+/**
+ * A shortage ends only when the free amount reaches this multiple of its limit, so that small changes around the limit
+ * cause no stream of reports.
+ */
 const RECOVERY_FACTOR = 1.5;
 
 /** The Nix store, `/boot`, the data directory, and the state directory of the VMs. */
@@ -14,7 +20,7 @@ const RESOURCES = ['bytes', 'inodes'] as const;
 /** Maximum number of shortages of one host. */
 export const SHORTAGES_MAX = SPACE_PLACES.length * RESOURCES.length;
 
-/** A shortage. It has no figures, because each change of it is an entry in the log. */
+/** A shortage. It leaves out the measured amounts, because each change to it costs an entry in the log. */
 export const shortageSchema = z.strictObject({
   /** The places that share the file system. */
   places: z.array(z.enum(SPACE_PLACES)).max(SPACE_PLACES.length),
@@ -38,7 +44,10 @@ export interface FileSystemSpace extends Pick<Shortage, 'places' | 'path'> {
   readonly inodes: Supply;
 }
 
-/** The free amounts below which a resource is low, and exhausted. A large disk is not short at a small share. */
+/**
+ * Returns the free amounts below which a resource is low, and exhausted. They are capped, so that a large disk is not
+ * reported just because a small percentage is free.
+ */
 function limitsOf(space: FileSystemSpace, resource: Shortage['resource']): { low: number; exhausted: number } {
   const { size } = space[resource];
   if (resource === 'inodes') return { low: Math.min(size / 20, 100_000), exhausted: Math.min(size / 20, 100) };
@@ -52,7 +61,10 @@ function isBootPartition({ places }: Pick<Shortage, 'places'>): boolean {
   return places.length === 1 && places[0] === 'boot';
 }
 
-/** The shortages of a file system. `before` are the host's last ones, which last until there is clearly more room. */
+/**
+ * Returns the shortages of a file system. `before` holds the host's previous shortages, each of which lasts until
+ * clearly more is free.
+ */
 export function shortagesOf(space: FileSystemSpace, before: readonly Shortage[] = []): Shortage[] {
   const { places, path } = space;
   return RESOURCES.flatMap((resource) => {
@@ -65,7 +77,10 @@ export function shortagesOf(space: FileSystemSpace, before: readonly Shortage[] 
   });
 }
 
-/** Frees the Nix store. Without the option, every generation would stay. With it, the previous system still does. */
+/**
+ * Frees space in the Nix store. Without the option, every generation would stay. With it, the previous system still
+ * stays.
+ */
 export const COLLECT_GARBAGE = 'nix-collect-garbage --delete-older-than 7d';
 const PROFILE = '/nix/var/nix/profiles/system';
 /** Only the boot loader's installer removes the kernels of deleted generations. */

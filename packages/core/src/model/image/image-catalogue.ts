@@ -55,7 +55,7 @@ export function catalogueEntry(name: string): CatalogueEntry | undefined {
   return IMAGE_CATALOGUE.find((one) => one.name === name);
 }
 
-/** Why this build cannot use an image that is named like an entry. */
+/** Returns an error message if `ref` has the form of a catalogue name, but this build's catalogue lacks it. */
 export function catalogueProblem(ref: string): string | undefined {
   if (!isCatalogueRef(ref) || catalogueEntry(ref) !== undefined) return undefined;
   return `the catalogue has no image ${ref}: it has ${IMAGE_CATALOGUE.map(({ name }) => name).join(', ')}`;

@@ -12,7 +12,10 @@ export interface ImageUse {
 
 const NONE: readonly ImageUse[] = [];
 
-/** The CD-ROMs of a spec, and its volumes from images. `counts` chooses among those volumes. */
+/**
+ * Returns the images that a spec uses for its CD-ROMs and volumes. `counts` filters the volumes, by default to those
+ * that do not reuse an existing volume.
+ */
 export function specImages(
   { source }: VmSpec,
   counts: (volume: Volume) => boolean = ({ from }) => from === undefined,
@@ -42,7 +45,7 @@ export function neededImages(user: Vm | VmSet): readonly ImageUse[] {
   return revisions.flatMap(({ template }) => specImages(template));
 }
 
-/** The uses that `before` lacks. */
+/** Returns the uses in `after` that `before` lacks. */
 export function newUses(before: readonly ImageUse[], after: readonly ImageUse[]): ImageUse[] {
   return after.filter(({ ref, volume }) => !before.some((one) => one.ref === ref && one.volume?.name === volume?.name));
 }

@@ -22,7 +22,9 @@ export const imageIdSchema = z.string().regex(/^i\d{1,16}-\d{1,6}$/, 'the id of 
 
 const sha256Schema = z.string().regex(/^[0-9a-f]{64}$/, 'a SHA-256 has 64 digits from 0-9 and a-f');
 
-/** It is strict, so that every parser finds the same server in it, and the same password. */
+/**
+ * The URL of an image. The pattern is strict, so that every parser finds the same server and the same password in it.
+ */
 export const imageUrlSchema = z
   .string()
   .max(4096)
@@ -65,7 +67,7 @@ export function shownSource(source: ImageSource): ImageSource {
   return source.type === 'url' ? { ...source, url: shownUrl(source.url) } : source;
 }
 
-/** What a user says about a new image. */
+/** A user's request for a new image. */
 export const imageRequestSchema = z.strictObject({
   source: imageSourceSchema,
   /** `raw` takes the file as it is, whatever it looks like. */
@@ -75,15 +77,15 @@ export const imageRequestSchema = z.strictObject({
   /** `false`: other hosts get it only when a VM needs it there. */
   spares: z.literal(false).optional(),
 });
-/** What a user says about a new image. */
+/** A user's request for a new image. */
 export type ImageRequest = z.infer<typeof imageRequestSchema>;
 
-/** What an image has turned out to be. */
+/** What a host has found out about an image's content. */
 export const imageContentSchema = z.strictObject({
   type: z.enum(['disk', 'iso']),
   /** The format of the source, for display. */
   format: z.string().max(32),
-  /** SHA-256 of the source. The disk of a VM is no file, so its image repeats `digest` here. */
+  /** SHA-256 of the source file. An image from a VM's disk has no source file, and repeats `digest` here. */
   sha256: sha256Schema,
   /** SHA-256 over the offset and SHA-256 of each MiB of the raw result that is not all zeros. So holes cost no time. */
   digest: sha256Schema,
@@ -93,16 +95,16 @@ export const imageContentSchema = z.strictObject({
   usedMib: z.int().min(0),
   system: z.string().max(32).optional(),
 });
-/** What an image has turned out to be. */
+/** What a host has found out about an image's content. */
 export type ImageContent = z.infer<typeof imageContentSchema>;
 
-/** How far a host is. */
+/** A host's progress in getting an image. */
 export const imageProgressSchema = z.strictObject({
   step: z.enum(['downloading', 'uploading', 'converting', 'copying']),
   bytes: z.int().min(0),
   totalBytes: z.int().min(0).optional(),
 });
-/** How far a host is. */
+/** A host's progress in getting an image. */
 export type ImageProgress = z.infer<typeof imageProgressSchema>;
 
 /** Longest problem or failure of an image. */
@@ -142,11 +144,11 @@ export const imageSchema = z.strictObject({
   name: vmNameSchema,
   id: imageIdSchema,
   ...imageRequestSchema.shape,
-  /** Recognises the same request. */
+  /** Hash of the request, to recognise a repeat of it. */
   requestHash: z.number(),
   content: imageContentSchema.optional(),
   failure: imageProblemSchema.optional(),
-  /** The hosts that have given its download up. */
+  /** The hosts that have given up downloading it. */
   tried: z.array(z.int().min(1)).max(DOWNLOADERS_MAX).optional(),
   /** While an image from a VM is pending: the snapshot that it keeps, and its volume there. */
   origin: z.strictObject({ snapshot: snapshotIdSchema, uid: volumeUidSchema }).optional(),

@@ -1,7 +1,7 @@
 /**
- * How long a claim on a lock lasts. The holder and the leader each count on their own clock and never look at a wall
- * clock. The holder counts short and the leader counts long, so the holder has stopped before the leader gives the slot
- * away.
+ * How long a claim on a lock lasts without a renewal. That period is called a session. The holder and the leader each
+ * measure it on their own clock, never on a wall clock. The holder uses a shorter limit and the leader a longer one, so
+ * the holder has stopped before the leader gives the slot away.
  */
 
 /**

@@ -56,9 +56,12 @@ export const lockHoldSchema = lockWaiterSchema.extend({
   token: z.int().min(1),
   /** Wall clock of that moment, for display. */
   acquiredAtMs: z.number(),
-  /** Id of the member that is away from service while this claim holds, for example because it reboots. */
+  /** Id of the host that is out of service while this claim holds its slot, for example because it reboots. */
   hostId: z.int().min(1).optional(),
-  /** The rollout that has this slot for the host. Nobody renews such a claim: it ends with the host's part. */
+  /**
+   * The rollout that holds this slot for the host. Nobody renews such a claim: it ends with the host's part of the
+   * rollout.
+   */
   rollout: nameSchema.optional(),
 });
 /** A claim that holds a slot. */

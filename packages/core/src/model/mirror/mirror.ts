@@ -45,22 +45,25 @@ export const volumeMirrorSchema = z.strictObject({
 /** The part of a mirror that belongs to its volume. */
 export type VolumeMirror = z.infer<typeof volumeMirrorSchema>;
 
-/** A host that keeps something of a mirror. */
+/** A host that stores or uses a mirror. */
 export const mirrorMemberSchema = z.strictObject({
   hostId: z.int().min(1),
   /** DRBD: where it listens. */
   address: mirrorAddressSchema.optional(),
-  /** The last epoch for which it opened the mirror, or 0. An image with an older stamp is from an old disk. */
+  /**
+   * The last epoch for which the host opened the mirror, or 0. An image that is stamped with an older epoch comes from
+   * an old disk.
+   */
   epoch: z.int().min(0),
-  /** What does not work there. */
+  /** What does not work on this host. */
   problem: z.string().max(256).optional(),
   /** Set when it has deleted its part. */
   removed: z.literal(true).optional(),
 });
-/** A host that keeps something of a mirror. */
+/** A host that stores or uses a mirror. */
 export type MirrorMember = z.infer<typeof mirrorMemberSchema>;
 
-/** An epoch for which a host has the mirror open, and that host's client of Ceph. */
+/** An opening: the epoch for which a host has the mirror open, and that host's Ceph client. */
 const openingSchema = z.strictObject({ epoch: z.int().min(1), client: cephClientSchema.optional() });
 
 /** A comparison of both images that has not ended. `hasDiffered` is set once it has found a difference. */
@@ -70,7 +73,10 @@ const comparisonSchema = z.strictObject({
   hasDiffered: z.literal(true).optional(),
 });
 
-/** What the last comparison with a difference has found on `host`, the peer. It `isPending` until that peer is in sync again. */
+/**
+ * The last difference that a comparison has found. `host` is the peer, and `isPending` is set until that peer is in
+ * sync again.
+ */
 const differenceSchema = z.strictObject({
   atMs: z.number(),
   kib: z.int().min(1),
@@ -78,7 +84,10 @@ const differenceSchema = z.strictObject({
   isPending: z.literal(true).optional(),
 });
 
-/** A mirror. It outlives its volume until its members have deleted their parts, and keeps its port and minor so long. */
+/**
+ * A mirror. It outlives its volume until its members have deleted their parts, and keeps its DRBD port and minor number
+ * until then.
+ */
 export const mirrorSchema = z.strictObject({
   kind: z.literal('mirror'),
   name: mirrorNameSchema,
@@ -89,28 +98,34 @@ export const mirrorSchema = z.strictObject({
   sizeMib: z.int().min(1),
   /** DRBD: two hosts, whose positions are their node ids. Ceph: the last host that used it. */
   members: z.array(mirrorMemberSchema).min(1).max(2),
-  /** DRBD: the host that a user wants as the peer. The owner changes to it once it has checked its own image. */
+  /**
+   * DRBD: the host that a user wants as the new peer. The volume's host switches to that peer once it has checked its
+   * own image.
+   */
   nextPeer: z.int().min(1).optional(),
   /** DRBD: replaced peers that have not deleted their images yet. */
   formerPeers: z.array(z.int().min(1)).max(FORMER_PEERS_MAX).optional(),
   /** `pairedAt` is the Raft index that chose the two hosts. */
   drbd: z.strictObject({ minor: z.int().min(0), port: z.int().min(1), pairedAt: z.int().min(1) }).optional(),
-  /** Raft index of the last change that outdates what a host has seen. Reports that rest on a look must name it. */
+  /**
+   * Raft index of the last change that invalidates what hosts have observed. A report that is based on an observation
+   * must name this index.
+   */
   revision: z.int().min(1),
-  /** The last request of DRBD to go on without the peer that was granted. */
+  /** The last request by DRBD to continue without the peer that the cluster has granted. */
   granted: z.string().max(64).optional(),
-  /** Set from the first write of its first content, until that is whole. */
+  /** Set while the mirror's initial content is being written, from the first write until the content is complete. */
   isBegun: z.literal(true).optional(),
   /** The opening that may write. A VM starts only after this is recorded. */
   opened: openingSchema.optional(),
-  /** The opening of the last receiver of a live migration. It counts only while that move streams. */
+  /** The opening of the last receiver of a live migration. It is valid only while that move is in its step `stream`. */
   incoming: openingSchema.optional(),
-  /** Ceph: the client of the host that has handed the VM over. Each later opening shuts it out. */
+  /** Ceph: the client of the host that has handed the VM over. Each later opening shuts that client out. */
   formerClient: cephClientSchema.optional(),
-  /** DRBD: the end of the last whole comparison. */
+  /** DRBD: when the last complete comparison ended. */
   comparedAtMs: z.number().optional(),
   comparison: comparisonSchema.optional(),
-  /** It stays until a whole comparison has found none. */
+  /** It stays set until a complete comparison finds no difference. */
   difference: differenceSchema.optional(),
   modifiedIndex: z.int(),
 });
@@ -121,7 +136,10 @@ export function drbdImageMib(sizeMib: number): number {
   return sizeMib + Math.ceil(sizeMib / 32_768) + 1;
 }
 
-/** MiB that a copy of a volume must have. A DRBD device has all that its metadata leaves, and guests use that too. */
+/**
+ * Returns the MiB that a copy of a volume needs. A DRBD device spans all of its image file except the metadata, which
+ * may exceed the volume's size, and guests use that extra space too.
+ */
 export function copyMib({ sizeMib, mirror }: { sizeMib: number; mirror?: VolumeMirror | undefined }): number {
   return mirror?.engine === 'drbd' ? drbdImageMib(sizeMib) : sizeMib;
 }
@@ -141,7 +159,13 @@ export function poolEngine(host: MirrorHost | undefined, pool: string): MirrorEn
 
 type MaybeMirrored = { readonly mirror?: VolumeMirror | undefined; readonly pool: string; origin?: unknown };
 
-/** What keeps a host from a mirrored volume. While it is `filling`, its own host may still write the first content. */
+/**
+ * Why a host cannot take over a mirrored volume.
+ * - `filling`: the volume's own host may still be writing its initial content.
+ * - `pool`: the host has no such pool with the mirror's engine.
+ * - `peer`: the host is not the DRBD peer.
+ * - `behind`: the host is the peer, but is out of sync.
+ */
 export type MirrorGap = 'filling' | 'pool' | 'peer' | 'behind';
 
 /** Why a host cannot take a mirrored volume over. Undefined if it can, or if the volume has no mirror. */
@@ -154,7 +178,7 @@ export function mirrorGap({ mirror, pool, origin }: MaybeMirrored, host: MirrorH
   return mirror.peer.inSync ? undefined : 'behind';
 }
 
-/** Whether a host finds all acknowledged writes of a volume that is placed on another host. */
+/** Whether a host can take over a mirrored volume from another host, with all its acknowledged writes. */
 export function canTakeOver(volume: MaybeMirrored, host: MirrorHost): boolean {
   return volume.mirror !== undefined && mirrorGap(volume, host) === undefined;
 }

@@ -1,4 +1,7 @@
-/** What the log knows of live migrations. docs/internals/decisions/live-migration.md has the protocol. */
+/**
+ * The records of live migrations: processor compatibility, progress and hand-over.
+ * docs/internals/decisions/live-migration.md has the protocol.
+ */
 
 import { z } from 'zod';
 import { PACKED_MAX } from '../placement/cpu-names.ts';
@@ -11,9 +14,9 @@ export const START_ARGUMENTS_SCRIPT = `if [ -e ${START_ARGUMENTS} ]; then read -
 /** The processor of a host without KVM. */
 export const EMULATED = 'emulated';
 
-/** Such a word may become an argument of QEMU on another host. */
+/** The name of a CPU model or feature. It is restricted, because it may become an argument of QEMU on another host. */
 const wordSchema = z.string().regex(/^[A-Za-z0-9][\w.-]{0,47}$/);
-/** A set of such words; see `cpu-names.ts`. */
+/** A set of such names, packed into one string; see `cpu-names.ts`. */
 const packedSchema = z
   .string()
   .max(PACKED_MAX)
@@ -30,21 +33,24 @@ export const processorSchema = z.strictObject({
   flags: z.array(wordSchema).max(32).optional(),
   /** All features that its QEMU can give a guest. Absent on a host without QEMU. */
   features: namesSchema,
-  /** All models for which it lacks nothing. */
+  /** All CPU models whose features this processor has in full. */
   allModels: namesSchema,
-  /** Its enlightenments. Absent without KVM. */
+  /** Its Hyper-V enlightenments. Absent without KVM. */
   hyperV: namesSchema,
-  /** The few features that it knows without QEMU. */
+  /** The few features that the host can detect without QEMU. */
   kernelFlags: namesSchema,
 });
 /** The processor of a host. */
 export type Processor = z.infer<typeof processorSchema>;
 
-/** What a guest has booted on, beside its runner. Each receiver repeats it. */
+/**
+ * The virtual hardware that a guest has booted with, apart from what its runner fixes. Each host that receives the
+ * guest in a live migration reproduces it.
+ */
 export const bootStateSchema = z.strictObject({
   /** The id of its first host's processor. */
   processor: wordSchema,
-  /** Its CPU model. Absent: it sees that processor itself. */
+  /** The guest's CPU model. If absent, the guest sees that host's processor directly. */
   cpu: wordSchema.optional(),
   /** The features beyond that model. */
   flags: processorSchema.shape.flags,
@@ -61,26 +67,29 @@ export const bootStateSchema = z.strictObject({
   /** Its memory, where that differs from the runner's. */
   memoryKib: z.int().min(1).optional(),
 });
-/** What a guest has booted on. */
+/** The virtual hardware that a guest has booted with. */
 export type BootState = z.infer<typeof bootStateSchema>;
 
 /** `live`: the guest never stops. `cold`: it shuts down, and boots again. */
 export const moveModeSchema = z.enum(['live', 'cold']);
 
-/** What a user may ask of a move. Without a way, it is live where that is possible. */
+/**
+ * A user's options for a move. `way` forces a live or an offline migration. Without it, the move is live where
+ * possible.
+ */
 export const MOVE_WISHES = {
   way: since(6, 'refuse', since(6, 'omit', moveModeSchema.optional(), ['cold']), ['live']),
-  /** Limits a live migration. */
+  /** Limits the bandwidth of a live migration. */
   mibPerSecond: since(6, 'omit', z.int().min(1).max(1_048_576).optional()),
 } as const;
 
-/** How far a live migration is. Both figures may grow while the guest writes. */
+/** The progress of a live migration. Both amounts may grow while the guest writes. */
 export const liveProgressSchema = z.strictObject({
   part: z.enum(['disks', 'memory']),
   doneMib: z.int().min(0),
   totalMib: z.int().min(0),
 });
-/** How far a live migration is. */
+/** The progress of a live migration. */
 export type LiveProgress = z.infer<typeof liveProgressSchema>;
 
 /** The part of a move that makes it live. */
@@ -91,12 +100,15 @@ export const liveMigrationSchema = z.strictObject({
   progress: liveProgressSchema.optional(),
 });
 
-/** The last hand-over of a VM. It counts only while `epoch` matches the VM's assignment. */
+/**
+ * The last hand-over of a VM at the end of a live migration. It is valid only while `epoch` matches the VM's
+ * assignment.
+ */
 export const arrivalSchema = z.strictObject({
   epoch: z.int().min(1),
   /** `paused`: its new host has not reported yet. `lost`: its process has ended there, so it boots again. */
   state: z.enum(['paused', 'resumed', 'lost']),
-  /** How long the guest stood still. Absent if n3xd restarted meanwhile. */
+  /** How long the guest was paused. Absent if n3xd restarted meanwhile. */
   pauseMs: z.int().min(0).optional(),
 });
 
@@ -105,7 +117,9 @@ interface MayArrive {
   readonly assignment: { readonly epoch: number } | null;
 }
 
-/** Whether a VM was handed over, and its new host has not yet said that it goes on. */
+/**
+ * Whether a VM was handed over in a live migration, and its new host has not yet reported that the guest has resumed.
+ */
 export function isArriving({ arrival, assignment }: MayArrive): boolean {
   return arrival?.state === 'paused' && arrival.epoch === assignment?.epoch;
 }

@@ -13,9 +13,10 @@ export const moveCauseSchema = z.enum(['drain', 'evacuate', 'migrate', 'rebalanc
 export type MoveCause = z.infer<typeof moveCauseSchema>;
 
 /**
- * Progress of a move. `prepare`: the VM still runs, and the target reserves room and builds it. `leave`: its host stops
- * and removes it. `copy`: only its volumes are left on the host, and the target copies them. After that the target has
- * the VM. A live migration goes from `prepare` to `stream`: the VM still runs, and the target receives its volumes and memory.
+ * Progress of a move. `prepare`: the VM still runs, and the target reserves capacity and builds it. `leave`: its host
+ * stops and removes it. `copy`: only its volumes are left on the host, and the target copies them. After that the
+ * target has the VM. A live migration goes from `prepare` to `stream`: the VM still runs, and the target receives its
+ * volumes and memory.
  */
 export const moveStepSchema = z.enum(['prepare', 'leave', 'copy', 'stream']);
 /** Progress of a move. */
@@ -32,7 +33,7 @@ export const movingSchema = z.discriminatedUnion('cause', [
     step: moveStepSchema,
     /** Raft index at which the move began. Identifies it among all moves of the VM. */
     index: z.int().min(1),
-    /** The host that reserves room for it. Absent for a stopped VM, which needs no room until it starts. */
+    /** The host that reserves capacity for the VM. Absent for a stopped VM, which needs none until it starts. */
     targetId: z.int().min(1).optional(),
     /** Wall clock of the start, for display. */
     sinceMs: z.number(),
@@ -42,9 +43,9 @@ export const movingSchema = z.discriminatedUnion('cause', [
     copiedBytes: z.int().min(0).optional(),
     /** Set while it is a live migration. */
     live: liveMigrationSchema.optional(),
-    /** Why a running VM does not migrate live, unless its user wanted that. */
+    /** Why a running VM migrates offline. Absent if the user asked for that. */
     whyCold: z.string().max(256).optional(),
-    /** Set if the VM has its host only for this move; see `machine/move/parked.ts`. */
+    /** Set if the VM was given a host only for this move; see `machine/move/parked.ts`. */
     wasParked: z.literal(true).optional(),
   }),
 ]);
@@ -62,7 +63,10 @@ export const moveFailureSchema = z.strictObject({
   atMs: z.number(),
   /** For a live migration: the index at which it began. */
   liveIndex: z.int().min(1).optional(),
-  /** Set if its target no longer fitted. That is no failure of the transfer, so a drain may try again live. */
+  /**
+   * Set if the VM no longer fitted on its target. The transfer itself did not fail, so a drain may try a live migration
+   * again.
+   */
   isUnfit: z.literal(true).optional(),
 });
 
@@ -76,38 +80,43 @@ interface MayMove {
   readonly moving?: Moving | undefined;
 }
 
-/** Its move, unless it is preempted or outgrew its host. */
+/** Returns a VM's move. Undefined if it has none, or leaves because it is preempted or has outgrown its host. */
 export function moveOf({ moving }: MayMove): Move | undefined {
   return moving !== undefined && 'step' in moving ? moving : undefined;
 }
 
-/** Name of the VM that preempted it. */
+/** Returns the name of the VM that preempted this VM. */
 export function displacedBy({ moving }: MayMove): string | undefined {
   return moving?.cause === 'preempted' ? moving.for : undefined;
 }
 
-/** Whether its host must stop and remove it. */
+/** Whether a VM's host must stop and remove the VM. */
 export function isLeaving({ moving }: MayMove): boolean {
   return moving !== undefined && (!('step' in moving) || moving.step === 'leave' || moving.step === 'copy');
 }
 
-/** Its move, while that sends the running guest. */
+/** Returns a VM's move while it is in the step `stream` of a live migration. */
 export function streamOf(vm: MayMove): Move | undefined {
   const move = moveOf(vm);
   return move?.step === 'stream' ? move : undefined;
 }
 
-/** Whether a drain must leave a VM alone after this failure. After a live migration, it tries a cold one immediately. */
+/**
+ * Whether a drain must still wait before it retries this failed move. After a failed live migration it does not wait,
+ * and tries an offline migration at once.
+ */
 export function delaysDrain({ atMs, liveIndex }: z.infer<typeof moveFailureSchema>, wallMs: number): boolean {
   return liveIndex === undefined && wallMs >= atMs && wallMs < atMs + MOVE_RETRY_MS;
 }
 
-/** Id of the host that reserves room for it. */
+/** Returns the id of the host that reserves capacity for a VM's move. */
 export function moveTargetId(vm: MayMove): number | undefined {
   return moveOf(vm)?.targetId;
 }
 
-/** Whether a host needs the things of a VM, because the VM is assigned to it or moves to it. Ask this before clearing any. */
+/**
+ * Whether a VM is assigned to a host or is moving to it. Check this before deleting anything of the VM from that host.
+ */
 export function isExpectedOn(
   vm: MayMove & { readonly assignment: { readonly hostId: number } | null },
   hostId: number,

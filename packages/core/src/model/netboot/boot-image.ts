@@ -28,7 +28,7 @@ export const builtImageSchema = z.object({
 /** An image in the store of a boot server. */
 export type BuiltImage = z.infer<typeof builtImageSchema>;
 
-/** What a boot server says about an image. It serves the image if it has both `built` and `url`. */
+/** A boot server's report about an image. The server serves the image if the report has both `built` and `url`. */
 export const imageHolderSchema = z.strictObject({
   hostId: z.int().min(1),
   built: builtImageSchema.optional(),
@@ -38,7 +38,7 @@ export const imageHolderSchema = z.strictObject({
     .optional(),
   problem: z.string().max(1024).optional(),
 });
-/** What a boot server says about an image. */
+/** A boot server's report about an image. */
 export type ImageHolder = z.infer<typeof imageHolderSchema>;
 
 /** An image that all boot servers build. */
@@ -50,13 +50,16 @@ export const bootImageSchema = z.strictObject({
   modifiedIndex: z.int(),
   /** Index of the latest request to build it. */
   askedIndex: z.int(),
-  /** With its revision. */
+  /** The flake, pinned to a revision. */
   flake: flakeRefSchema,
-  /** The first of these that the flake has. */
+  /** Candidate NixOS configurations. The first one that the flake has is built. */
   configurations: z.array(z.string().max(63)).min(1).max(2),
   /** For a netboot host: the system that it must boot. */
   toplevel: systemPathSchema.optional(),
-  /** For an installer: the flake as the user named it, and the time for unknown machines. It begins after the first build. */
+  /**
+   * For an installer: the flake as the user named it, and the period in which unknown machines get the installer. The
+   * period begins after the first build.
+   */
   discovery: z.strictObject({ flake: flakeRefSchema, forMs: z.int(), untilMs: z.number().optional() }).optional(),
   holders: z.array(imageHolderSchema),
 });
@@ -65,13 +68,16 @@ export type BootImage = z.infer<typeof bootImageSchema>;
 
 /** What boot servers send to a host that always boots from the network. */
 export const hostNetbootSchema = z.strictObject({
-  /** From its install. The MACs in its facts count too. */
+  /** The MACs from the host's install. The MACs in its facts count too. */
   macs: macsSchema,
-  /** Its default. */
+  /** The system that the host boots by default. */
   toplevel: systemPathSchema,
-  /** The default before that. Its image stays, so that a finished rollout can be taken back. */
+  /** The previous default system. Its image is kept, so that a finished rollout can be reverted. */
   previous: systemPathSchema.optional(),
-  /** The host has asked for one boot of the new system, in the turn of a rollout with this token. */
+  /**
+   * Set when the host has asked for one trial boot of the new system, during its turn in a rollout. `token` identifies
+   * that turn.
+   */
   trial: z.strictObject({ token: z.int(), isUsed: z.boolean() }).optional(),
 });
 

@@ -1,4 +1,7 @@
-/** An install: the permission for one key to lay out the disks of its machine, and to join under one name. */
+/**
+ * An install of a network-booted machine. It permits one installer, identified by its key, to partition the disks of
+ * its machine and to join the cluster under one name.
+ */
 
 import { z } from 'zod';
 import { macsSchema } from '../host/hardware.ts';
@@ -7,7 +10,7 @@ import { flakeRefSchema, nameSchema, nixSystemSchema } from '../names.ts';
 import { systemPathSchema } from '../rollout/rollout-host.ts';
 import { vmNameSchema } from '../vm/vm-name.ts';
 
-/** Maximum number of installs in a cluster. One ends when its host joins. */
+/** Maximum number of installs in a cluster. An install ends when its host joins. */
 export const INSTALLS_MAX = 256;
 /** Time in ms after which a silent installer counts as gone. */
 export const INSTALLER_SILENCE_MS = 60_000;
@@ -31,7 +34,7 @@ export const diskLayoutSchema = z.object({
   name: z.string().max(63).nullable(),
   /** The labels of the partitions, by disk. */
   disks: z.record(diskName, names).refine(atMost(16), 'at most 16 disks'),
-  /** In the form that disks report. */
+  /** The pools on these disks, in the form in which a machine's disks report them, such as `zfs:POOL`. */
   pools: names,
   /** The mount points that lie on these disks. */
   mounts: names,
@@ -55,7 +58,7 @@ export const installFields = {
   peerId: z.string().min(1).max(128),
   /** The boot server that builds the system, and talks to the installer. */
   hostId: z.int().min(1),
-  /** With its revision. */
+  /** The flake, pinned to a revision. */
   flake: flakeRefSchema,
   class: nameSchema.optional(),
   role: hostRoleSchema,

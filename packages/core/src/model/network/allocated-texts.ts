@@ -21,7 +21,10 @@ export function ownedAddresses({
   return [...present, ...formerAddresses];
 }
 
-/** The same as {@link allocatedTexts}, with the addresses that n3x has only seen. `interfaces` selects some of the VM's. */
+/**
+ * The same as {@link allocatedTexts}, plus the addresses that n3x has observed but not allocated. `interfaces`
+ * restricts the result to some of the VM's interfaces.
+ */
 export function addressTexts(
   { allocation, seenAddresses }: Pick<Vm, 'allocation' | 'seenAddresses'>,
   interfaces = allocation.addresses ?? [],

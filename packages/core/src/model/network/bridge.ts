@@ -19,7 +19,10 @@ export function bridgeProblem(bridges: readonly string[] | undefined, bridge: st
   return { why: `it has no bridge ${bridge}`, wayOut: `make the bridge ${bridge}` };
 }
 
-/** The part of a bridge that the guests of a network are on. Without any field, that is its untagged network. */
+/**
+ * The VLANs of a bridge that a network's guests are attached to. With no field set, they are on the bridge's untagged
+ * network.
+ */
 export interface BridgeVlans {
   /** The VLAN of the frames that guests send and receive without a tag. */
   readonly vlan?: number | undefined;

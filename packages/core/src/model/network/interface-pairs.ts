@@ -1,6 +1,9 @@
-/** Which interfaces of a VM stay through a change. They keep their MACs and addresses. */
+/**
+ * Pairs a VM's network interfaces before a spec change with those after it. A paired interface keeps its MAC and
+ * addresses.
+ */
 
-/** An interface of a described guest, or a network that a user's own flake is on. */
+/** An interface in an inline spec, or a network that a user's own flake is on. */
 export type PairedInterface = Readonly<
   Partial<Record<'type' | 'network' | 'bridge' | 'link' | 'mac' | 'ipv4' | 'ipv6', string | undefined>>
 >;
@@ -8,19 +11,22 @@ export type PairedInterface = Readonly<
 /** For each new position, the position that this interface had before. Undefined for a new interface. */
 export type InterfacePairs = readonly (number | undefined)[];
 
-function leadsTo({ type, network, bridge, link }: PairedInterface): string {
+function attachmentOf({ type, network, bridge, link }: PairedInterface): string {
   return network ?? `${type} ${bridge ?? link}`;
 }
 
 function isAlike(a: PairedInterface, b: PairedInterface): boolean {
-  return leadsTo(a) === leadsTo(b);
+  return attachmentOf(a) === attachmentOf(b);
 }
 
 function isUnchanged(a: PairedInterface, b: PairedInterface): boolean {
   return isAlike(a, b) && (['type', 'mac', 'ipv4', 'ipv6'] as const).every((field) => a[field] === b[field]);
 }
 
-/** An interface stays if it leads to the same place. Among several, unchanged ones come first, and then the same position. */
+/**
+ * Pairs each new interface with an old one on the same network, bridge or link. Among several candidates, it prefers an
+ * unchanged one, and then the one at the same position.
+ */
 export function pairInterfaces(old: readonly PairedInterface[], next: readonly PairedInterface[]): InterfacePairs {
   const pairs: (number | undefined)[] = next.map(() => undefined);
   for (const matches of [isUnchanged, isAlike]) {

@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { type Family, formatAddress, formatRange, formatSubnet, parseAddress, parseRange, parseSubnet } from './ip.ts';
 
-function addressText(family: Family, what: string) {
+function familySchema(family: Family, what: string) {
   return z
     .string()
     .max(64)
@@ -17,9 +17,9 @@ function addressText(family: Family, what: string) {
 }
 
 /** An IPv4 address. */
-export const ipv4Schema = addressText('ipv4', 'IPv4');
+export const ipv4Schema = familySchema('ipv4', 'IPv4');
 /** An IPv6 address. */
-export const ipv6Schema = addressText('ipv6', 'IPv6');
+export const ipv6Schema = familySchema('ipv6', 'IPv6');
 /** An address of either version. */
 export const addressSchema = z
   .string()

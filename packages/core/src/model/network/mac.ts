@@ -3,7 +3,10 @@
 /** The start of the MACs that n3x gives to guests and to its bridges. */
 export const OWN_MAC_PREFIX = '02:6e:';
 
-/** A MAC as specs and the firewall write it. Other programs also use capitals and dashes. */
+/**
+ * Normalises a MAC to lower case with colons, as specs and the firewall write it. Other programs also use capitals and
+ * dashes.
+ */
 export function plainMac(mac: string): string {
   return mac.toLowerCase().replaceAll('-', ':');
 }

@@ -14,7 +14,7 @@ export const VXLAN_BYTES = { ipv4: 50, ipv6: 70 } as const;
 export const MTU_RANGE = [1280, 9000] as const;
 /** All names of VMs and hosts end in this domain: `VM.NETWORK.n3x.internal`. */
 export const NAME_DOMAIN = 'n3x.internal';
-/** What fits into a packet of the usual size of 1500 between hosts, also with IPv6. */
+/** Default MTU of guests: what fits into a VXLAN packet of 1500 bytes between hosts, even over IPv6. */
 export const DEFAULT_MTU = 1430;
-/** The same on a VLAN, whose tag takes no room from packets. */
+/** Default MTU on a VLAN, whose tag does not reduce the packet size. */
 export const DEFAULT_VLAN_MTU = 1500;

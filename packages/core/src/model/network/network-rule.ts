@@ -10,13 +10,16 @@ import { parseRange } from './ip.ts';
 export const RULES_MAX = 64;
 const PORTS_MAX = 16;
 
-/** VMs that fit all of this. Without anything: everybody, also machines outside the network. */
+/**
+ * Selects the VMs that match all given fields. An empty selector matches everybody, including machines outside the
+ * network.
+ */
 export const guestSelectorSchema = z.strictObject({
   vm: vmNameSchema.optional(),
   project: nameSchema.optional(),
   labels: labelsSchema.optional(),
 });
-/** VMs that fit all of this. */
+/** Selects the VMs that match all given fields. */
 export type GuestSelector = z.infer<typeof guestSelectorSchema>;
 
 const portNumberSchema = z.int().min(1).max(65_535);
@@ -38,7 +41,10 @@ export const networkRuleSchema = z
   .strictObject({
     from: guestSelectorSchema,
     to: guestSelectorSchema,
-    /** In place of `to`. A VM that fits `from` of such rules reaches only those machines outside that they name. */
+    /**
+     * Used instead of `to`. Once a VM matches the `from` of any such rule, it reaches only the outside machines that
+     * these rules name.
+     */
     outside: since(6, 'refuse', outsideSchema.optional()),
     /** Absent: everything. */
     ports: z.array(rulePortsSchema).min(1).max(PORTS_MAX).optional(),
@@ -51,7 +57,7 @@ export type NetworkRule = z.infer<typeof networkRuleSchema>;
 
 export const networkRulesSchema = z.array(networkRuleSchema).max(RULES_MAX);
 
-/** Whether this means everybody. */
+/** Whether a selector is empty, and so matches everybody. */
 export function isEverybody({ vm, project, labels }: GuestSelector): boolean {
   return vm === undefined && project === undefined && Object.keys(labels ?? {}).length === 0;
 }
@@ -61,7 +67,7 @@ export function opensAll({ from, to, outside, ports }: NetworkRule): boolean {
   return isEverybody(from) && isEverybody(to) && outside === undefined && ports === undefined;
 }
 
-/** Whether a VM fits. */
+/** Whether a VM matches a selector. */
 export function fits({ name, spec }: Pick<Vm, 'name' | 'spec'>, { vm, project, labels = {} }: GuestSelector): boolean {
   if ((vm !== undefined && vm !== name) || (project !== undefined && project !== projectOf(name))) return false;
   return Object.entries(labels).every(([key, value]) => spec.labels[key] === value);

@@ -27,7 +27,7 @@ import {
 } from './network-limits.ts';
 import { type NetworkRule, networkRuleSchema, networkRulesSchema } from './network-rule.ts';
 
-/** The name of a link profile. Earlier formats know only the built-in ones. */
+/** The name of a link profile. Command formats before 6 know only the built-in profiles. */
 export const shapeNameSchema = since(6, 'refuse', nameSchema, (name) => !SHAPES.some((one) => one === name));
 
 /** Maximum number of networks of a cluster. */
@@ -153,7 +153,7 @@ export const networkSpecSchema = z
     rules: since(3, 'refuse', networkRulesSchema.optional()),
     /** The rules are kept but not enforced. */
     open: since(3, 'refuse', z.literal(true).optional()),
-    /** The profile of the links to its guests. Only with `link`. */
+    /** The link profile with which the guests' traffic is shaped. Only with `link`. */
     shape: since(3, 'refuse', shapeNameSchema.optional()),
   })
   .superRefine((spec, context) => {
@@ -199,7 +199,7 @@ export const networkChangesSchema = z
     addRule: since(3, 'refuse', networkRuleSchema.optional()),
     /** Without this, a new rule is refused if one of its ends matches no VM on the network. */
     force: since(3, 'refuse', z.literal(true).optional()),
-    /** Removes one rule. The network stays closed without its last one. */
+    /** Removes one rule. The network stays closed even after its last rule is removed. */
     removeRule: since(3, 'refuse', networkRuleSchema.optional()),
     /** What happens to connections that no rule allows. */
     default: since(3, 'refuse', z.enum(['open', 'closed']).optional()),
@@ -317,8 +317,11 @@ export function heldCount({ released, freed }: Network): number {
   return released - freed;
 }
 
-/** The spec of a new network. Hosts that connect guests are also their gateway, so without a choice it is the first address. */
-export function completed(spec: NetworkSpec): NetworkSpec {
+/**
+ * Returns the spec of a new network with its defaults filled in. On a VXLAN or VLAN, the gateway defaults to the first
+ * usable address of each subnet. A bridge gets external DHCP, and its trunk's VLANs are sorted.
+ */
+export function withNetworkDefaults(spec: NetworkSpec): NetworkSpec {
   if (spec.link === undefined) return spec;
   if (spec.link.bridge !== undefined) {
     const trunk = spec.link.trunk?.toSorted((a, b) => a - b);

@@ -59,7 +59,7 @@ export const seenAddressSchema = z.strictObject({
   network: nameSchema,
   /** From the answer of a DHCP server to the interface's MAC. */
   leased: ipv4Schema.optional(),
-  /** What the guest uses instead, by its own word. For display only: it could name any machine. */
+  /** The address that the guest claims to use instead. For display only, because the guest could name any machine. */
   claimed: ipv4Schema.optional(),
 });
 /** The address of one interface on a network with a bridge. */

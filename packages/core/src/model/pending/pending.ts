@@ -1,15 +1,16 @@
 /**
- * Pending changes. The spec of a VM always describes the machine that runs, so migrations, failovers and backups know
- * nothing of them. An update that waits is kept beside the spec, and later becomes an ordinary update.
+ * Pending changes: updates of a VM that have not taken effect yet. They are stored beside the spec, and later become an
+ * ordinary update. So the spec always describes the machine that runs, and migrations, failovers and backups can ignore
+ * them.
  */
 
 import { VM_FIELDS } from '../vm/fields/table.ts';
 import type { Vm, VmSpec } from '../vm/vm.ts';
 
-/** The fields that wait for the fencing watchdog, and not for a start. */
+/** Changes to these fields take effect once the host confirms its fencing watchdog. They need no restart. */
 export const FENCE_FIELDS: readonly string[] = ['failover', 'maxLossSeconds'];
 
-/** The words for fields whose names users do not know from the flags. */
+/** The names that users see for fields whose own names differ from their flags. */
 const FIELD_WORDS: Readonly<Record<string, string>> = {
   diskMibPerSecond: 'disk-rate',
   forwards: 'ports',
@@ -17,7 +18,7 @@ const FIELD_WORDS: Readonly<Record<string, string>> = {
   memoryMib: 'memory',
 };
 
-/** The name for users of a field such as `source.forwards`. Most are spelled like their flags. */
+/** Returns the name that users see for a field such as `source.forwards`. Most are spelled like their flags. */
 export function fieldWord(path: string): string {
   const field = path.replace(/^source\.(boot\.)?/, '');
   return FIELD_WORDS[field] ?? field.replace(/Seconds$/, '').replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
@@ -30,7 +31,10 @@ export function withFieldsOf(other: VmSpec, fields: readonly string[], spec: VmS
   return named.reduce((all, field) => field.takenFrom(other, all), base);
 }
 
-/** The volumes have their own commands, which may have added, removed, grown or moved one since the request. */
+/**
+ * Returns `wanted` with the VM's current volumes, which take only `mountPoint`, `bus` and `keep` from `wanted`. Volume
+ * commands may have added, removed, grown or moved a volume since the update was requested.
+ */
 function withPresentVolumes(wanted: VmSpec, { source }: VmSpec): VmSpec {
   if (wanted.source.kind !== 'inline' || source.kind !== 'inline') return wanted;
   const asked = wanted.source.volumes;
@@ -44,7 +48,7 @@ function withPresentVolumes(wanted: VmSpec, { source }: VmSpec): VmSpec {
   return { ...wanted, source: { ...wanted.source, volumes } };
 }
 
-/** The spec of a VM with its pending changes. Requests and files describe this one. */
+/** Returns a VM's spec with its pending changes applied. Requests and files describe this spec, not the running one. */
 export function wantedSpec({ spec, pending }: Pick<Vm, 'spec' | 'pending'>): VmSpec {
   return pending === undefined ? spec : withPresentVolumes(withFieldsOf(pending.spec, pending.fields, spec), spec);
 }

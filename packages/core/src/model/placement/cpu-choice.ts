@@ -2,10 +2,10 @@
 
 import type { QemuProblem } from '../host/qemu.ts';
 import type { Processor } from '../move/live.ts';
-import { isEnlightenment, withNeeds } from '../vm/hyper-v.ts';
+import { isEnlightenment, withPrerequisites } from '../vm/hyper-v.ts';
 import { CPU_FEATURES, CPU_MODELS, ENLIGHTENMENTS, namesIn, someNames } from './cpu-names.ts';
 
-/** The model with all that the host has. */
+/** The CPU model that gives a guest all features of its host. */
 export const HOST_MODEL = 'host';
 /** The model that every host has. */
 export const PLAIN_MODEL = 'qemu64-v1';
@@ -55,7 +55,7 @@ export function parseCpu(text: string): CpuChoice {
 
 /** The features and enlightenments that a choice needs beyond the model of QEMU. */
 export function neededFlags({ model, on, off }: CpuChoice): string[] {
-  const all = new Set([...(CPU_LEVELS.get(model) ?? []), ...on.flatMap(withNeeds)]);
+  const all = new Set([...(CPU_LEVELS.get(model) ?? []), ...on.flatMap(withPrerequisites)]);
   return [...all].filter((flag) => !off.includes(flag));
 }
 
@@ -64,7 +64,9 @@ export function offersFlag({ features, hyperV }: Processor, flag: string): boole
   return (isEnlightenment(flag) ? ENLIGHTENMENTS.unpack(hyperV) : CPU_FEATURES.unpack(features)).has(flag);
 }
 
-/** What a host lacks for a VM with this `cpu`. Undefined when it lacks nothing, or the VM has chosen none. */
+/**
+ * Returns what a host lacks for a VM with this `cpu`. Undefined if it lacks nothing, or the VM has not chosen a CPU.
+ */
 export function cpuProblem(processor: Processor | undefined, cpu: string | undefined): QemuProblem | undefined {
   if (cpu === undefined) return undefined;
   if (processor?.features === undefined) {
@@ -80,7 +82,7 @@ export function cpuProblem(processor: Processor | undefined, cpu: string | undef
   return missing.length === 0 ? undefined : { lacks: flagsText(missing), wayOut };
 }
 
-/** Flags in a sentence. */
+/** Formats CPU flags for a message, like `the CPU flags avx, avx2`. */
 export function flagsText(flags: readonly string[]): string {
   return `the CPU flag${flags.length > 1 ? 's' : ''} ${someNames(flags)}`;
 }

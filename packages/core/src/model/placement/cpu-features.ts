@@ -8,22 +8,31 @@ const PARTS_OF_SVM = namesIn(`
   avic decodeassists flushbyasid gmet lbrv npt nrip-save pause-filter pfthreshold svm-lock svme-addr-chk tsc-scale
   v-vmsave-vmload vgif vmcb-clean vnmi`);
 
-/** `vmx` or `svm` for a part of these, which is of no use without them. Otherwise the feature itself. */
-export function wholeOf(feature: string): string {
+/**
+ * Returns the parent feature, `vmx` or `svm`, of a sub-feature that is useless without it. Any other feature is
+ * returned unchanged.
+ */
+export function parentFeature(feature: string): string {
   if (feature.startsWith('vmx-')) return 'vmx';
   return PARTS_OF_SVM.includes(feature) ? 'svm' : feature;
 }
 
-/** Whether a guest's QEMU surely knows a feature of its host. Nix gives a guest its own QEMU, which may be older. */
+/**
+ * Whether a feature can safely be named to a guest's QEMU. Nix gives a guest its own QEMU, which may be older than the
+ * host's and lack newer names.
+ */
 export function isNameable(feature: string, { source }: VmSpec): boolean {
   return bootOf(source) !== undefined || CPU_FEATURES.names.includes(feature);
 }
 
-/** The features that the processor `here` would add to a guest without a model, unless the guest has turned them off. */
+/**
+ * Returns the features that processor `here` has beyond those that a guest has booted with, except those that the guest
+ * has turned off. Empty if the guest has a fixed CPU model.
+ */
 export function surplusOf({ cpu, features, without }: BootState, here: Processor): string[] {
   if (cpu !== undefined || features === undefined) return [];
   const own = CPU_FEATURES.unpack(features);
   const off = CPU_FEATURES.unpack(without);
   const surplus = [...CPU_FEATURES.unpack(here.features)].filter((flag) => !own.has(flag) && !off.has(flag));
-  return surplus.filter((flag) => wholeOf(flag) === flag || own.has(wholeOf(flag)));
+  return surplus.filter((flag) => parentFeature(flag) === flag || own.has(parentFeature(flag)));
 }

@@ -8,24 +8,25 @@ export type PackedNames = string;
 
 /** Maximum length of a stored set. */
 export const PACKED_MAX = 4096;
-/** Maximum number of sets that stay unpacked. A cluster has few kinds of hosts. */
-const REMEMBERED = 256;
+/** Maximum number of unpacked sets in the cache. A cluster has few kinds of hosts. */
+const CACHE_MAX = 256;
 
 /** The names in a text, separated by white space. */
 export function namesIn(text: string): string[] {
   return text.trim().split(/\s+/);
 }
 
+/** A fixed list of names, which packs a set of names into a string and unpacks it again. */
 class Dictionary {
   readonly names: readonly string[];
   readonly #unpacked = new Map<PackedNames, ReadonlySet<string>>();
 
-  /** Stored data depends on the place of each name, so `text` must never change. */
+  /** Stored data depends on the position of each name, so `text` must never change. */
   constructor(text: string) {
     this.names = namesIn(text);
   }
 
-  /** Equal sets give equal texts. */
+  /** Packs a set of names. Equal sets give equal strings. */
   pack(names: Iterable<string>): PackedNames {
     const rest = new Set(names);
     const bits = this.names.map((name) => (rest.delete(name) ? 1 : 0));
@@ -38,7 +39,7 @@ class Dictionary {
     const [number, ...newer] = packed.split(' ');
     const bits = BigInt(`0x${number}`).toString(2).padStart(this.names.length, '0');
     const names = new Set([...this.names.filter((_, at) => bits[at] === '1'), ...newer]);
-    if (this.#unpacked.size >= REMEMBERED) this.#unpacked.clear();
+    if (this.#unpacked.size >= CACHE_MAX) this.#unpacked.clear();
     this.#unpacked.set(packed, names);
     return names;
   }

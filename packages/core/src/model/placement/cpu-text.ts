@@ -1,11 +1,11 @@
-/** The processor of a host in words. n3xctl uses this, so it loads no schemas. */
+/** Formats a host's processor for display. n3xctl uses this, so it loads no schemas. */
 
 import type { Processor } from '../move/live.ts';
 import { missingHyperV } from '../vm/hyper-v.ts';
 import { CPU_LEVELS, cpuProblem, HOST_MODEL } from './cpu-choice.ts';
 import { CPU_FEATURES, CPU_MODELS, ENLIGHTENMENTS } from './cpu-names.ts';
 
-/** One version of each model: the newest. */
+/** Returns the newest version of each CPU model that the processor offers. */
 function modelNames({ allModels }: Processor): string[] {
   const versions = [...CPU_MODELS.unpack(allModels)].filter((name) => /-v\d+$/.test(name)).sort();
   return [...new Map(versions.map((name) => [name.replace(/\d+$/, ''), name])).values()];
@@ -17,7 +17,7 @@ export function processorFields(processor: Processor | undefined): (readonly [st
   const { id, features, hyperV } = processor;
   if (features === undefined) return [['Processor', id]];
   const levels = [...CPU_LEVELS.keys()].filter((level) => cpuProblem(processor, level) === undefined);
-  // Intel's virtualization has about 80 parts.
+  // Intel's virtualization has about 80 sub-features, which are left out.
   const flags = [...CPU_FEATURES.unpack(features)].filter((flag) => !flag.startsWith('vmx-'));
   const missing = missingHyperV(processor);
   return [

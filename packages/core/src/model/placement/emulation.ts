@@ -35,7 +35,11 @@ export function emulationProblem(spec: VmSpec): string | undefined {
   return 'an emulated guest gets no devices or folders of its host: leave out --device and --share';
 }
 
-/** For a host that does not offer a VM's system: whether only its feature is lacking, or only the VM's consent. */
+/**
+ * Returns why a host of a different architecture cannot emulate a VM. `lacking`: the VM allows emulation, but the host
+ * lacks the feature. `unasked`: the host could, but the VM does not allow it. Undefined if allowing emulation would not
+ * help.
+ */
 export function missingEmulation(spec: VmSpec, facts: HostFacts): 'lacking' | 'unasked' | undefined {
   if (spec.placement.emulate === true) return 'lacking';
   if (!facts.features.includes(EMULATES)) return undefined;

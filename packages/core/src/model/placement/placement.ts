@@ -56,9 +56,9 @@ export const limitSchema = z.strictObject({
 });
 
 /** A preference for few or many VMs with this label on the same host or in the same zone. */
-export const companySchema = z.strictObject({ label: labelPairSchema, per: domainSchema, weight });
-/** A preference about other VMs on the same host or in the same zone. */
-export type CompanyWish = z.infer<typeof companySchema>;
+export const labelPreferenceSchema = z.strictObject({ label: labelPairSchema, per: domainSchema, weight });
+/** A preference about other VMs on the same host or in the same zone: `spread` or `pack`. */
+export type LabelPreference = z.infer<typeof labelPreferenceSchema>;
 
 /** Placement rules and preferences of a VM. An absent rule demands nothing. */
 export const placementSchema = z
@@ -86,10 +86,10 @@ export const placementSchema = z
     strategy: strategySchema.optional(),
     /** Prefers hosts with these labels. */
     prefer: rules(z.strictObject({ label: labelPairSchema, weight })).optional(),
-    /** Prefers places with few VMs that have this label. */
-    spread: rules(companySchema).optional(),
-    /** Prefers places with many VMs that have this label. */
-    pack: rules(companySchema).optional(),
+    /** Prefers hosts or zones with few VMs that have this label. */
+    spread: rules(labelPreferenceSchema).optional(),
+    /** Prefers hosts or zones with many VMs that have this label. */
+    pack: rules(labelPreferenceSchema).optional(),
     /** How strongly the cost of a host counts against it. */
     costWeight: weight.optional(),
   })

@@ -7,7 +7,10 @@ interface Factors {
   readonly vcpuOvercommit?: number | undefined;
 }
 
-/** The host's own factor for virtual CPUs, or else the cluster's. A configured capacity is meant as it is written. */
+/**
+ * Returns the host's own overcommit factor for vCPUs, or else the cluster's. The cluster's factor does not apply to an
+ * explicitly configured capacity.
+ */
 export function vcpuFactor({ settings, vcpuOvercommit = 1 }: Factors): number {
   return settings.overcommit?.vcpu ?? (settings.capacity.vcpu === undefined ? vcpuOvercommit : 1);
 }

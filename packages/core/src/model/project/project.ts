@@ -5,7 +5,7 @@ import { shownUrl } from '../image/image-names.ts';
 import { annotationsSchema, attributeSchema, flakeRefSchema, nameSchema } from '../names.ts';
 import { strategySchema } from '../placement/placement.ts';
 import { since } from '../since.ts';
-import { mostRetained } from '../snapshot/retention.ts';
+import { maxRetained } from '../snapshot/retention.ts';
 import type { Snapshot } from '../snapshot/snapshot.ts';
 import { type Vm, type VmSpec, vmResources } from '../vm/vm.ts';
 import { DEFAULT_PROJECT, projectNameSchema } from '../vm/vm-name.ts';
@@ -14,7 +14,7 @@ import type { StoredVolume, VmVolume } from '../volume/volume.ts';
 
 /**
  * Resources with quotas. `diskMib` is the total size of all volumes, with or without a VM, and of the data in images.
- * `snapshotMib` is the most that snapshots can take.
+ * `snapshotMib` is the maximum space that snapshots can take.
  */
 export const QUOTA_RESOURCES = ['vcpu', 'memoryMib', 'diskMib', 'vms', 'snapshotMib'] as const;
 export type QuotaResource = (typeof QUOTA_RESOURCES)[number];
@@ -77,7 +77,10 @@ const sourceSchema = z.string().refine((text) => {
   return rest.length === 0 && flakeRefSchema.safeParse(ref).success && attributeSchema.safeParse(attribute).success;
 }, 'a source is a flake reference without spaces or quotes, and optionally #ATTRIBUTE');
 
-/** Everybody in a project can read it, so it has no login, and `?...` stands for any query. */
+/**
+ * The URL of an approved image. Everybody in the project can read it, so it has no user or password, and `?...` stands
+ * for any query.
+ */
 export const approvedImageSchema = z
   .string()
   .max(4096)
@@ -125,7 +128,7 @@ export function untouchedDefault(createdAtMs: number): Project {
 /** Zero of every resource. */
 export const NO_AMOUNTS: Amounts = { vcpu: 0, memoryMib: 0, diskMib: 0, vms: 0, snapshotMib: 0 };
 
-/** Total size of a VM's volumes today, in MiB. They may have grown beyond the sizes in its spec. */
+/** Returns the current total size of a VM's volumes, in MiB. They may have grown beyond the sizes in its spec. */
 function grownMib({ volumes }: Vm): number {
   return volumes === undefined ? 0 : volumes.reduce((sum, { sizeMib }) => sum + sizeMib, 0);
 }
@@ -153,19 +156,28 @@ export function specUse(spec: VmSpec): Amounts {
   return { vcpu: spec.vcpu, memoryMib: spec.memoryMib, diskMib: diskMib(spec), vms: 1, snapshotMib: 0 };
 }
 
-/** MiB that a volume counts with. Its deletion frees them immediately, so that a lost host cannot hold up a project. */
+/**
+ * Returns the MiB of quota that a volume uses. A volume that is being deleted uses none, so that a lost host cannot
+ * hold up a project.
+ */
 export function volumeUse(volume: VmVolume | StoredVolume): number {
   return 'deleting' in volume && volume.deleting === true ? 0 : volume.sizeMib;
 }
 
-/** MiB that the scheduled snapshots of a volume can take: as many as it keeps, and the next one. */
+/**
+ * Returns the MiB of quota that a volume's scheduled snapshots can use: its full size for each retained snapshot, and
+ * for the next one.
+ */
 export function scheduleUse(volume: VmVolume | StoredVolume): number {
   const { protection } = volume;
   if (protection?.snapshotSeconds === undefined) return 0;
-  return volumeUse(volume) * (mostRetained(protection.retention ?? DEFAULT_RETENTION) + 1);
+  return volumeUse(volume) * (maxRetained(protection.retention ?? DEFAULT_RETENTION) + 1);
 }
 
-/** MiB that a manual or scheduled snapshot takes once the guest has overwritten everything. Others count nothing. */
+/**
+ * Returns the MiB of quota that a manual or scheduled snapshot uses: its size once the guest has overwritten
+ * everything. Other snapshots, and failed ones, use none.
+ */
 export function snapshotUse({ purpose, failure, parts }: Snapshot): number {
   if (failure !== undefined || (purpose !== 'user' && purpose !== 'schedule')) return 0;
   return parts.reduce((sum, { sizeMib }) => sum + sizeMib, 0);

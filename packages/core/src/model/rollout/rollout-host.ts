@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { nameSchema } from '../names.ts';
 import { vmNameSchema } from '../vm/vm-name.ts';
 
-/** Maximum number of VMs of one host that a rollout follows. */
+/** Maximum number of VMs of one host that a rollout tracks. */
 export const ROLLOUT_VMS_MAX = 1024;
 
 /** A store path of a NixOS system. */
@@ -32,12 +32,12 @@ export const rolloutStepSchema = z.enum([
   'failed',
   'skipped',
 ]);
-/** How far a host is. */
+/** A host's step in a rollout. */
 export type RolloutStep = z.infer<typeof rolloutStepSchema>;
 
-/** How a host takes a new system. `reboot`: parts of it, like the kernel, need one. */
+/** How a host activates a new system. `reboot`: parts of the system, like the kernel, need a reboot. */
 export const rolloutModeSchema = z.enum(['live', 'reboot']);
-/** How a host takes a new system. */
+/** How a host activates a new system. */
 export type RolloutMode = z.infer<typeof rolloutModeSchema>;
 
 /** The progress of one host in one rollout. */
@@ -62,21 +62,26 @@ export const rolloutHostSchema = z.strictObject({
   way: rolloutModeSchema.optional(),
   /** Why it needs a reboot, and what differs between the two systems. */
   changes: z.string().max(2048).optional(),
-  /** Set when it did not stay well after its update. It keeps the new system, and counts as a failure. */
+  /** Set if the host did not stay healthy after its update. It keeps the new system, and counts as a failure. */
   ill: z.literal(true).optional(),
-  /** Set when it went back for another reason than the new system, for example because the rollout was aborted. */
+  /**
+   * Set if the host rolled back for a reason other than the new system, for example because the rollout was aborted.
+   */
   interrupted: z.literal(true).optional(),
-  /** Set while it repeats a build that has failed for a reason that may pass. Only in the rollout of a follow. */
+  /**
+   * Set while the host retries a build that has failed for a reason that may be temporary. Only in the rollout of a
+   * follow.
+   */
   retrying: z.literal(true).optional(),
   /** How many of its turns were interrupted, and begun again. Only in the rollout of a follow. */
   repeats: z.int().min(1).optional(),
-  /** Set when the rollout has cordoned the host, and must end that. */
+  /** Set if the rollout has cordoned the host, and must uncordon it. */
   drained: z.literal(true).optional(),
-  /** Set when the rollout was aborted and takes the host back: `to` is then the system from before the rollout. */
+  /** Set if the rollout was aborted and rolls the host back: `to` is then the system from before the rollout. */
   back: z.literal(true).optional(),
   /**
-   * The VMs that were ready on it before its reboot, until they are ready again and have returned. `sent`: the rollout
-   * does not move this one to the host again.
+   * The VMs that were ready on the host before its reboot, until they are ready again and have returned. `sent`: the
+   * rollout will not try again to move this VM back to the host.
    */
   vms: z
     .array(z.strictObject({ name: vmNameSchema, uid: z.string(), sent: z.literal(true).optional() }))
@@ -84,7 +89,7 @@ export const rolloutHostSchema = z.strictObject({
     .optional(),
   /** Set when its reboot may stop more VMs of a set than the set allows, because the rollout has paused for that. */
   mayStop: z.literal(true).optional(),
-  /** Set when it is the only voter and its turn has come. Until that is over, another host should vote. */
+  /** Set if the host is the only voter and its turn has come. Another host should vote until that turn is over. */
   yields: z.literal(true).optional(),
 });
 /** The progress of one host in one rollout. */
@@ -95,17 +100,17 @@ export function rolloutHostName({ rollout, hostId }: Pick<RolloutHost, 'rollout'
   return `${rollout}.${hostId}`;
 }
 
-/** Whether the host is away from service for its rollout. */
+/** Whether the rollout currently has the host out of service. */
 export function isTaken({ step }: Pick<RolloutHost, 'step'>): boolean {
   return step === 'draining' || step === 'switching' || step === 'keeping';
 }
 
-/** Whether the host was updated to another system than it had. */
+/** Whether the host was updated to a different system. */
 export function hasNewSystem({ step, back, from, to }: RolloutHost): boolean {
   return step === 'updated' && back !== true && from !== to;
 }
 
 /** Whether the host's part in its rollout is over. */
-export function isThrough({ step }: Pick<RolloutHost, 'step'>): boolean {
+export function isHostDone({ step }: Pick<RolloutHost, 'step'>): boolean {
   return step !== 'building' && step !== 'ready' && !isTaken({ step });
 }

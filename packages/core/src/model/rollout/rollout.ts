@@ -58,13 +58,13 @@ export const rolloutSpecSchema = z.strictObject({
    * already their boot default.
    */
   action: z.enum(['switch', 'test', 'reboot']),
-  /** This many hosts go first. The others follow when these have stayed well for the soak time. */
+  /** This many hosts go first. The others follow when these have stayed healthy for the soak time. */
   canary: z.int().min(0).max(ROLLOUT_HOSTS_MAX),
-  /** Maximum number of hosts that are away from service for it at the same time. */
+  /** Maximum number of hosts that the rollout takes out of service at the same time. */
   maxUnavailable: hostShareSchema,
-  /** Time that an updated host must stay well before it counts as available, in seconds. */
+  /** Time that an updated host must stay healthy before it counts as available, in seconds. */
   soakSeconds: z.int().min(0).max(604_800),
-  /** Time for activation and checks on one host, in seconds. After that the host goes back automatically. */
+  /** Time for activation and checks on one host, in seconds. After that the host rolls back automatically. */
   timeoutSeconds: z.int().min(30).max(86_400),
   /** Checks in addition to the built-in checks. */
   checks: z.array(rolloutCheckSchema).max(ROLLOUT_CHECKS_MAX),
@@ -73,11 +73,11 @@ export const rolloutSpecSchema = z.strictObject({
    * stopped, and start again with the host.
    */
   drainSeconds: z.int().min(0).max(604_800),
-  /** `skip`: the rollout ends without unreachable hosts. `wait`: it goes on until they are back. */
+  /** `skip`: the rollout ends without updating unreachable hosts. `wait`: it continues until they are back. */
   offline: z.enum(['skip', 'wait']),
-  /** Also switches hosts to a system that they have gone back from before. */
+  /** Also switches hosts to a system that they have rolled back from before. */
   retry: z.literal(true).optional(),
-  /** Each host holds a slot of this lock while it is away from service. It begins only when one is free. */
+  /** Each host holds a slot of this lock while it is out of service. A host begins only when a slot is free. */
   lock: nameSchema.optional(),
   /** Number of slots of the lock. Default: 1 for a free lock, the current number for one in use. */
   lockSlots: lockSlotsSchema.optional(),
@@ -112,7 +112,10 @@ export const rolloutSchema = z.strictObject({
   hosts: z.array(z.int().min(1)).min(1).max(ROLLOUT_HOSTS_MAX),
   /** Ids of hosts that failed or were silent when a user resumed it. Only other hosts pause it again. */
   accepted: z.array(z.int().min(1)).max(ROLLOUT_HOSTS_MAX),
-  /** The command format at its start. After a later one, the n3xd of the previous systems may not work any more. */
+  /**
+   * The command format when the rollout started. Once the cluster has a later format, the n3xd of the previous systems
+   * may no longer work.
+   */
   commandFormat: z.int().min(1),
   /** Wall clock at its end. */
   finishedAtMs: z.number().optional(),
@@ -124,8 +127,8 @@ export function isFinished({ state }: Pick<Rollout, 'state'>): boolean {
   return state === 'done' || state === 'aborted';
 }
 
-/** Whether hosts may begin, on the way to the new system or back. */
-export function goesOn({ state }: Pick<Rollout, 'state'>): boolean {
+/** Whether the rollout may let further hosts switch, to the new system or back. */
+export function isProceeding({ state }: Pick<Rollout, 'state'>): boolean {
   return state === 'running' || state === 'returning';
 }
 

@@ -1,11 +1,14 @@
-/** Secrets. The state holds each value encrypted with its own data key, and that key wrapped for each reader. */
+/**
+ * Secrets. The state holds each value encrypted with its own data key. A "wrap" is a copy of that data key, encrypted
+ * for one reader: a host, a backup target or the recovery key.
+ */
 import { z } from 'zod';
 import { nameSchema } from '../names.ts';
 import { since } from '../since.ts';
 import { vmNameSchema } from '../vm/vm-name.ts';
 import { SECRET_BYTES_MAX, VM_SECRETS_MAX } from './secret-limits.ts';
 
-/** Stands for the recovery key, or for the key of a backup target, in the place of a host id. */
+/** The `hostId` in a wrap for the recovery key, or for the key of a backup target. */
 export const RECOVERY = 0;
 /** Maximum number of seal keys that a host holds at the same time. */
 export const SEAL_KEYS_MAX = 4;
@@ -23,7 +26,7 @@ export const recipientSchema = z
 /** The recipients of a host's seal keys, newest first. */
 export const sealKeysSchema = z.array(recipientSchema).min(1).max(SEAL_KEYS_MAX);
 
-/** A data key that only one reader can open. */
+/** A secret's data key, encrypted so that only one reader can open it. */
 export const wrapSchema = z.strictObject({
   hostId: z.int().min(RECOVERY),
   /** The backup target whose key opens it. */
@@ -32,17 +35,17 @@ export const wrapSchema = z.strictObject({
   /** An age file, in base64. */
   key: z.string().max(512),
 });
-/** A data key that only one reader can open. */
+/** A secret's data key, encrypted so that only one reader can open it. */
 export type Wrap = z.infer<typeof wrapSchema>;
 
-/** Tells the readers of one secret apart. */
+/** Returns the id of a wrap's reader: the name of its backup target, or else its host id. */
 export function readerOf({ hostId, target }: Pick<Wrap, 'hostId' | 'target'>): string | number {
   return target ?? hostId;
 }
 
 /** An encrypted value. */
 export const sealedSchema = z.strictObject({
-  /** The cluster's id at the time of the encryption. A recovery gives the cluster another one. */
+  /** The cluster's id at the time of the encryption. A recovery gives the cluster a new id. */
   clusterId: z.string().length(32),
   /** Nonce, ciphertext and tag, in base64. */
   data: z.string().max(Math.ceil((SECRET_BYTES_MAX + 28) / 3) * 4),
@@ -54,7 +57,7 @@ export const followSchema = z.enum(['restart', 'none']);
 /** Hosts that get a secret as a file, by name. */
 export const secretHostsSchema = z.union([z.literal('all'), z.array(nameSchema).max(SECRET_HOSTS_MAX)]);
 
-/** The secrets of a VM. The names have no project, so a VM cannot name a secret of another one. */
+/** The secrets of a VM. The names have no project prefix, so a VM cannot use another project's secret. */
 export const vmSecretsSchema = z
   .array(
     z
@@ -81,12 +84,15 @@ export const secretSchema = z.strictObject({
   valueIndex: z.int(),
   follow: followSchema,
   hosts: secretHostsSchema,
-  /** Names that went from `hosts` with their hosts, until a user decides about them. */
+  /**
+   * Names that were dropped from `hosts` when their hosts left the cluster. They stay here until a user decides about
+   * them.
+   */
   droppedHosts: z.array(nameSchema).max(SECRET_HOSTS_MAX).optional(),
   sealed: sealedSchema,
   /** At most one per reader. */
   wraps: z.array(wrapSchema),
-  /** Members that ever had a wrap of this version. */
+  /** Member hosts that have ever had a wrap of this version, and so may know its value. */
   toldHostIds: z.array(z.int()),
   /** Former members that had a wrap of this version. */
   exposedBy: z.array(nameSchema).max(EXPOSED_BY_MAX),

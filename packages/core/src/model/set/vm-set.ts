@@ -25,14 +25,14 @@ export const replicasSchema = z.int().min(0).max(REPLICAS_MAX);
 export const maxUnavailableSchema = z.int().min(1).max(REPLICAS_MAX);
 
 /**
- * What happens when an update fails on a member. `rollback`: all members go back. `pause`: only that one does. `keep`: not
- * even that one, because its new programs may have converted its data.
+ * What happens when an update fails on a member. `rollback`: all members roll back. `pause`: only the failed member
+ * does. `keep`: no member does, because the new programs may have converted the failed member's data.
  */
 export const onFailureSchema = since(6, 'refuse', z.enum(['pause', 'rollback', 'keep']), ['keep']);
 /** What happens when an update fails on a member. */
 export type OnFailure = z.infer<typeof onFailureSchema>;
 
-/** A template. Members get one more label than it has, so it must leave room for that. */
+/** A template. Members get one extra label, so a template must have fewer than the maximum. */
 export const templateSchema = vmSpecSchema.refine(
   ({ labels }) => Object.keys(labels).length < LABELS_MAX,
   `the template of a set may have at most ${LABELS_MAX - 1} labels`,
@@ -92,7 +92,10 @@ export function memberName(set: string, ordinal: number): string {
   return `${set}-${ordinal}`;
 }
 
-/** The revision that a rollback means: `to`, or else the last other one that was ready, an older one first. */
+/**
+ * Returns the revision to roll back to: `to` if given, or else the newest ready revision before the current one, or
+ * else the newest ready revision after it.
+ */
 export function rollbackTarget(
   { revisions, current }: Pick<VmSet, 'revisions' | 'current'>,
   to?: number,

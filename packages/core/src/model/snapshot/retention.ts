@@ -49,8 +49,8 @@ export function retained<T extends { readonly atMs: number }>(retention: Retenti
   return kept;
 }
 
-/** The most items that a retention keeps. */
-export function mostRetained(retention: Retention): number {
+/** Returns the maximum number of items that a retention keeps. */
+export function maxRetained(retention: Retention): number {
   return Object.values(retention).reduce((sum: number, count) => sum + (count ?? 0), 0);
 }
 
@@ -62,12 +62,12 @@ export function keepsLess(next: Retention, before: Retention): boolean {
 const UNITS = { '': 'last', h: 'hours', d: 'days', w: 'weeks', m: 'months', y: 'years' } as const;
 const SUFFIXES = ['', 'h', 'd', 'w', 'm', 'y'] as const;
 
-/** A retention, or why a text is none. */
+/** The result of parsing a retention. */
 export type RetentionResult =
   | { readonly ok: true; readonly retention: Retention }
   | { readonly ok: false; readonly reason: string };
 
-/** Reads a text like `3,24h,7d,4w,12m`. A number without a unit keeps the newest ones. */
+/** Parses a string like `3,24h,7d,4w,12m`. A number without a unit keeps that many of the newest items. */
 export function parseRetention(text: string): RetentionResult {
   const example = 'as in 7d,4w,12m for one each of the last 7 days, 4 weeks and 12 months';
   const retention: Retention = {};

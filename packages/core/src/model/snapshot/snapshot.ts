@@ -26,7 +26,7 @@ export type Consistency = z.infer<typeof consistencySchema>;
 /** One volume in a snapshot, as it was then. */
 export const snapshotPartSchema = z.strictObject({
   uid: volumeUidSchema,
-  /** See `lineOf` in volume.ts. */
+  /** Identifies the volume's history across restores and failovers; see `lineOf` in volume.ts. */
   line: volumeUidSchema,
   name: nameSchema,
   pool: nameSchema,
@@ -52,7 +52,7 @@ export const momentSchema = z.strictObject({
 /** What the host saw when it took a snapshot. */
 export type Moment = z.infer<typeof momentSchema>;
 
-/** How far some long work is. */
+/** The progress of a long task, in percent. */
 export const percentSchema = z.int().min(0).max(100);
 
 /** A host that has reported the whole snapshot as durable. */
@@ -63,11 +63,12 @@ export const holderSchema = z.strictObject({
   /** Set while the host does not find it, for example because a disk is not mounted. */
   missing: z.literal(true).optional(),
   /**
-   * Set if this host has taken it as a view of the volumes. That is no copy: it only serves a replica or a backup, and is
-   * missing afterwards. The host may still know what has changed since.
+   * Set if this host has taken the snapshot as a view: a temporary, read-once state of the volumes that stores no copy.
+   * A view only serves a replica or a backup, and counts as `missing` afterwards. The host may still know what has
+   * changed since.
    */
   isView: z.literal(true).optional(),
-  /** For a replica: how far this week's comparison with its source is. */
+  /** For a replica: the progress of this week's comparison with its source. */
   comparedPercent: percentSchema.optional(),
 });
 /** A host that has a snapshot. */
@@ -80,9 +81,9 @@ export const snapshotTargetSchema = z.strictObject({
   since: z.int().min(1),
   /** Why its attempts fail. It tries again. */
   problem: z.string().max(256).optional(),
-  /** Wall clock since when its pool has lacked room. Partial progress does not end that. */
+  /** Wall clock since when the host's pool has lacked space. Partial progress does not reset it. */
   fullSinceMs: z.number().optional(),
-  /** How far a long copy is. */
+  /** The progress of a long copy. */
   copiedPercent: percentSchema.optional(),
 });
 /** A host that must fetch a snapshot. */
@@ -97,7 +98,7 @@ export const snapshotSchema = z.strictObject({
   purpose: snapshotPurposeSchema,
   /** The VM of its volumes, or their last VM. It decides the project. */
   vm: vmNameSchema,
-  /** Absent when the volume had no VM. */
+  /** The state of the VM when the snapshot was requested. Absent when the volume had no VM. */
   of: z
     .strictObject({
       uid: z.string(),

@@ -3,7 +3,7 @@ import { z } from 'zod';
 
 /** The first command format with standby hosts. */
 export const STANDBY_SINCE = 6;
-/** Standby hosts of a VM while all is well. With two, one may be down or full when the VM's host fails. */
+/** The usual number of standby hosts of a VM. With two, one may be down or full when the VM's host fails. */
 export const STANDBY_WANTED = 2;
 /** Maximum number of standby hosts of a VM. It gets more than two only while none is ready. */
 export const STANDBY_MAX = 8;

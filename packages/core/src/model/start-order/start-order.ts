@@ -61,7 +61,10 @@ export function inStartOrder<Item>(items: readonly Item[], predecessorsOf: (item
   return sorted;
 }
 
-/** A predecessor that was not ready when a VM started. `late`: the time limit had passed. The others were not awaited. */
+/**
+ * A predecessor that was not ready when a VM started. `late`: the time limit had passed. In the other cases, the VM did
+ * not wait for it.
+ */
 export interface Skipped {
   readonly name: string;
   readonly why: 'late' | 'failing' | 'stopped' | 'missing';

@@ -1,4 +1,7 @@
-/** The user or program behind a change. */
+/**
+ * Identifies the user or program behind a change: its actor. A "stamp" is the actor of a proposed command, plus the
+ * details of how the request was authorised.
+ */
 import { z } from 'zod';
 import { DECLARED_MAX } from '../collection/collection.ts';
 import { nameSchema } from '../names.ts';
@@ -16,7 +19,7 @@ export const actorSchema = z.strictObject({
 /** The requester of a change, and the host that took the request. */
 export type Actor = z.infer<typeof actorSchema>;
 
-/** The way by which a request reached the cluster. */
+/** The transport by which a request reached the cluster. */
 export const viaSchema = z.enum(['socket', 'tls']);
 
 const word = z.string().max(128);
@@ -35,7 +38,9 @@ export const stampSchema = actorSchema.extend({
   project: word.optional(),
   /** The roles and policies that allowed it. */
   policies: z.array(word).max(8).optional(),
-  /** Index of the state by which it was allowed. Absent for the socket, which needs no permission. */
+  /**
+   * The log index of the state in which the request was authorised. Absent for the socket, which needs no permission.
+   */
   checkedAt: z.int().min(0).optional(),
   /** The projects that the command's volumes belonged to in that state. */
   volumesOf: z
@@ -44,7 +49,7 @@ export const stampSchema = actorSchema.extend({
     .optional(),
   /** A hash of the objects that the command reached in that state. It needs format 6. */
   reach: z.int().optional(),
-  /** The commit of a follow that has made the request. It needs format 7. */
+  /** The Git commit for which a follow has made the request. It needs command format 7. */
   commit: word.optional(),
   /** That follow, and its `modifiedIndex` at the time. The request takes effect only while that index is current. */
   follow: z.strictObject({ name: nameSchema, seen: z.int().min(1) }).optional(),

@@ -28,13 +28,13 @@ const changeSchema = z.object({
 /** What an entry of the Raft log contributes to its line. */
 export type AuditedChange = Omit<z.infer<typeof changeSchema>, 'v' | 'time' | 'type'>;
 
-/** Indexes for which one host has no lines. Without `to`, the gap has no end. */
+/** A range of log indexes for which one host has no audit lines. Without `to`, the gap has no end. */
 export const auditGapSchema = z.object({
   from: index,
   to: index.optional(),
   reason: z.enum(['start', 'older', 'snapshot', 'unrecorded', 'retention', 'left']),
 });
-/** Indexes for which one host has no lines. */
+/** A range of log indexes for which one host has no audit lines. */
 export type AuditGap = z.infer<typeof auditGapSchema>;
 
 /** One line. Every host has the lines of type `change`. All others exist only on `host`. */

@@ -7,7 +7,10 @@ import { containsSshKey } from './ssh-key.ts';
 
 const LENGTH_BYTES = 4;
 
-/** A key is a list of strings, each after its length (RFC 4251, section 5). Undefined if the last one is cut off. */
+/**
+ * Splits a decoded key into its length-prefixed strings (RFC 4251, section 5). Returns undefined if the last string is
+ * cut off.
+ */
 function stringsOf(blob: string): string[] | undefined {
   const strings: string[] = [];
   let at = 0;
@@ -20,7 +23,7 @@ function stringsOf(blob: string): string[] | undefined {
   return at === blob.length ? strings : undefined;
 }
 
-/** Whether a key that begins with its type has all its parts. */
+/** Whether an ssh key, in the form `TYPE BASE64`, has all its parts. */
 export function isWhole(key: string): boolean {
   const [type = '', text = ''] = key.split(' ');
   const strings = text.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(text) ? stringsOf(atob(text)) : undefined;
@@ -29,7 +32,7 @@ export function isWhole(key: string): boolean {
   return strings?.length === count && strings[0] === type;
 }
 
-/** The damaged keys of a spec, unless the VM has had them `before`. */
+/** Returns an issue for each damaged ssh key in `spec`. Keys that were already in `before` are ignored. */
 export function damagedKeys(spec: VmSpec, before: VmSpec | undefined): Issue[] {
   const had = before === undefined ? [] : keysOf(before);
   const cutOff = keysWithout(keysOf(spec), had).filter((key) => !isWhole(key));

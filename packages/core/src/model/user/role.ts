@@ -3,8 +3,8 @@ import { z } from 'zod';
 import { projectNameSchema } from '../vm/vm-name.ts';
 
 /**
- * Groups of actions. `own` manages the caller's keys; `read` looks; `operate` starts, stops, moves and logs in; `write`
- * creates, changes and deletes objects; `reveal` shows secrets; `govern` decides for hosts and for other users.
+ * Groups of actions. `own` manages the caller's keys; `read` views objects; `operate` starts, stops, moves and logs in;
+ * `write` creates, changes and deletes objects; `reveal` shows secrets; `govern` manages hosts and other users.
  */
 export const ACTION_GROUPS = ['own', 'read', 'operate', 'write', 'reveal', 'govern'] as const;
 export type ActionGroup = (typeof ACTION_GROUPS)[number];
@@ -25,7 +25,7 @@ export interface Role {
   readonly groups: readonly ActionGroup[];
   /** Single actions in addition to the groups. */
   readonly actions: readonly string[];
-  /** The other roles that allow nothing beyond this one. */
+  /** The other roles whose permissions this role includes in full. */
   readonly includes: readonly RoleName[];
 }
 

@@ -15,7 +15,10 @@ export function sshKeyIdentity(key: string): string | undefined {
   return type === undefined ? undefined : `${type} ${blob}`;
 }
 
-/** A line as specs have it, without tabs and with one space after the type. Undefined if it is no key, or has options. */
+/**
+ * Normalises a line to the form in specs: no tabs, and one space after the type. Undefined if it is not a key, or has
+ * options.
+ */
 export function parseSshKey(line: string): string | undefined {
   const key = line
     .trim()
@@ -38,7 +41,7 @@ export function sshKeysIn(text: string): string[] {
   return [...keys.values()];
 }
 
-/** Whose keys may log in: their comments, else how many there are. */
+/** Describes keys by their comments, or by their number if any key lacks a comment. */
 export function keysText(keys: readonly string[]): string {
   const names = keys.flatMap((key) => key.split(' ').slice(2).join(' ') || []);
   const named = [...new Set(names)].join(', ');

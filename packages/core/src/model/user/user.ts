@@ -22,7 +22,7 @@ export const LOGIN_LIFE_MS = 90 * DAY_MS;
 /** The version of the Cedar language in this build: 100 times the major version, plus the minor one. */
 export const POLICY_LANGUAGE = 405;
 
-/** The name of a user. The audit log uses two names for callers who are no users. */
+/** The name of a user. Two names are reserved, because the audit log uses them for callers that are not users. */
 export const userNameSchema = nameSchema.refine(
   (name) => name !== SOCKET_PRINCIPAL && name !== 'fleetlock',
   'n3x uses this name itself: choose another',
@@ -62,7 +62,9 @@ export function keyIdOf(secretHash: string): string {
 export const keySchema = z.strictObject({
   kind: z.literal('key'),
   id: keyIdSchema,
-  /** An `invitation` buys one `login`, which acts as its user. A `machine` key has its own name and grant. */
+  /**
+   * An `invitation` is exchanged for one `login`, which acts as its user. A `machine` key has its own name and grant.
+   */
   type: z.enum(['invitation', 'login', 'machine']),
   secretHash: secretHashSchema,
   /** The key never allows more than this user may do. Absent for a machine key that was created on a host's socket. */
@@ -80,7 +82,7 @@ export const keySchema = z.strictObject({
   usedAtMs: z.number().optional(),
   /** The hosts that created it or have seen its secret. */
   hostIds: z.array(z.int()),
-  /** The login that has made this invitation for its own user. The invitation ends with it. */
+  /** The login that has made this invitation for its own user. The invitation ends when that login does. */
   madeWith: keyIdSchema.optional(),
   /** The login that an invitation was used for. */
   usedFor: keyIdSchema.optional(),

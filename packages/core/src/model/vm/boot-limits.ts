@@ -2,7 +2,7 @@
 
 /** Kinds of firmware. */
 export const FIRMWARES = ['uefi', 'secure', 'bios'] as const;
-/** Systems that need different machines. */
+/** Guest operating systems that need different virtual hardware. */
 export const GUEST_SYSTEMS = ['linux', 'windows', 'other'] as const;
 /** Buses of disks. `scsi` is virtio-scsi. */
 export const DISK_BUSES = ['virtio', 'scsi', 'sata', 'ide'] as const;
@@ -19,7 +19,7 @@ export const CHANGING_CDROM = 'ChangingCdrom';
 export const CDROM_FAILED = 'CdromFailed';
 /** Maximum length of user-data. */
 export const USER_DATA_MAX = 65_536;
-/** The time that a whole system gets unless its user names another. Home Assistant OS allows itself 420 s to shut down. */
+/** Default timeouts of an image-based VM. They are long because Home Assistant OS allows itself 420 s to shut down. */
 export const SYSTEM_TIMEOUTS = { readyTimeoutSeconds: 300, stopTimeoutSeconds: 480 } as const;
 
 /** Name of the volume that `--disk` creates. */
@@ -31,7 +31,7 @@ export const VARIABLES_BYTES = 540_672;
 /** The volume with the state of the TPM, in the format of swtpm's `file://` backend. */
 export const TPM_VOLUME = { name: 'n3x-tpm', sizeMib: 4, fsType: 'none' } as const;
 
-/** Whether a volume belongs to the machine, and is no disk of its guest. */
+/** Whether a volume holds the virtual machine's own state (UEFI variables or TPM), and is not a disk of the guest. */
 export function isMachineVolume({ name }: { readonly name: string }): boolean {
   return name === EFI_VOLUME.name || name === TPM_VOLUME.name;
 }

@@ -1,4 +1,7 @@
-/** Which settings go with an image-based VM, and which need one. */
+/**
+ * Validates the settings of an inline source: which settings an image-based VM can have, and which settings need an
+ * image-based VM.
+ */
 
 import { chipsetOf } from '../host/qemu.ts';
 import type { Boot } from './boot.ts';
@@ -12,7 +15,7 @@ const MACVTAPS_MAX = 7;
 const USER_DATA_START =
   /^\s*(?:#cloud-config|#!|#include|#cloud-boothook|#part-handler|## template: jinja|content-type:|mime-version:|#ps1|rem cmd|version: v1alpha1)/i;
 
-function* ofVolume(volume: Volume, boot: Boot | undefined): Generator<string> {
+function* volumeProblems(volume: Volume, boot: Boot | undefined): Generator<string> {
   const { name, fsType, mountPoint, image, bus, sizeMib } = volume;
   if (fsType === 'none' && mountPoint !== undefined)
     yield `volume ${name} has no file system: leave its mount point out`;
@@ -29,7 +32,7 @@ function* ofVolume(volume: Volume, boot: Boot | undefined): Generator<string> {
     yield `the volume ${name} belongs to the machine: it needs size=${least}M and fs=none`;
 }
 
-function* ofDevices({ volumes, interfaces }: InlineSource, boot: Boot): Generator<string> {
+function* deviceProblems({ volumes, interfaces }: InlineSource, boot: Boot): Generator<string> {
   const disks = volumes.filter((one) => !isMachineVolume(one));
   for (const [bus, most] of Object.entries(DISK_PORTS)) {
     if (disks.filter((one) => (one.bus ?? boot.diskBus) === bus).length > most)
@@ -58,7 +61,7 @@ function* ofDevices({ volumes, interfaces }: InlineSource, boot: Boot): Generato
 
 function* problems(source: InlineSource): Generator<string> {
   const { boot, volumes, hypervisor, modules, nixpkgs, microvm, sshKeys } = source;
-  for (const volume of volumes) yield* ofVolume(volume, boot);
+  for (const volume of volumes) yield* volumeProblems(volume, boot);
   const { hardware, diskCache, diskMibPerSecond, diskIops } = source;
   if (hypervisor !== 'qemu' && (hardware ?? diskCache ?? diskMibPerSecond ?? diskIops) !== undefined)
     yield `--hardware, --disk-cache, --disk-rate and --disk-iops need qemu: leave them out with ${hypervisor}`;
@@ -67,7 +70,7 @@ function* problems(source: InlineSource): Generator<string> {
     yield `only qemu boots a system from an image, an ISO or the network: leave --hypervisor out`;
   if (modules.length > 0 || nixpkgs !== undefined || microvm !== undefined)
     yield 'Nix builds nothing for an image-based VM: leave out --module, --nixpkgs and --microvm';
-  yield* ofDevices(source, boot);
+  yield* deviceProblems(source, boot);
   if (!boot.cloudInit && (boot.userData !== undefined || sshKeys !== undefined))
     yield 'user-data and ssh keys reach the guest through cloud-init: use --cloud-init on, or remove them with --user-data none --no-ssh';
   if (!boot.cloudInit && boot.passwordHash !== undefined)
@@ -76,13 +79,16 @@ function* problems(source: InlineSource): Generator<string> {
     yield 'cloud-init would ignore this user-data: its first line must be #cloud-config, or #! for a script';
 }
 
-/** Why no host can run a source, in one line; undefined if it keeps these rules. */
+/** Returns the first rule that a source breaks, in one line, or undefined. */
 export function bootProblem(source: InlineSource): string | undefined {
   const [first] = problems(source);
   return first;
 }
 
-/** Why an existing VM cannot get another machine. */
+/**
+ * Returns why an existing VM cannot change from `before` to `after`: it would become or stop being image-based, or it
+ * lacks a volume for its new firmware or TPM.
+ */
 export function bootChangeProblem(name: string, before: InlineSource, after: InlineSource): string | undefined {
   if ((before.boot === undefined) !== (after.boot === undefined))
     return otherKindText(
@@ -91,7 +97,8 @@ export function bootChangeProblem(name: string, before: InlineSource, after: Inl
     );
   for (const { name: own, sizeMib } of after.boot === undefined ? [] : machineVolumes(after.boot)) {
     if (before.volumes.some((one) => one.name === own)) continue;
-    // In another pool than a mirrored disk, it would keep the VM from failing over.
+    // Suggest the pool of the first disk. If that disk is mirrored, a volume in a different pool would keep the VM from
+    // failing over.
     const { pool } = before.volumes[0] ?? {};
     const volume = `name=${own},size=${sizeMib}M,fs=none${pool === undefined ? '' : `,pool=${pool}`}`;
     const lines = commandsText(`vm stop ${name} --wait`, `volume create ${name} ${volume}`);

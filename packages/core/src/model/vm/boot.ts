@@ -34,7 +34,7 @@ export const bootSchema = z.strictObject({
   tpm: z.boolean().default(false),
   /** `windows` gets local time, and the interfaces of Hyper-V. */
   os: z.enum(GUEST_SYSTEMS).default('linux'),
-  /** Without a version, the VM keeps the one of its first host. */
+  /** Without a version, the VM keeps the version that its first host chose. */
   machine: z
     .string()
     .regex(/^(?:q35|i440fx|pc-(?:q35|i440fx)-\d{1,2}\.\d{1,2})$/, 'a machine is q35, i440fx, or like pc-q35-9.2')
@@ -46,7 +46,7 @@ export const bootSchema = z.strictObject({
   netQueues: since(7, 'refuse', z.int().min(1).max(NET_QUEUES_MAX)).optional(),
   /** The uuid in its SMBIOS tables. Default: its instance id. */
   uuid: z.guid().optional(),
-  /** What the firmware tries. Disks come in the order of the volumes. */
+  /** The boot order. Disks are tried in the order of the volumes. */
   order: z.array(z.enum(BOOT_DEVICES)).min(1).max(BOOT_DEVICES.length).default(['disk', 'cdrom']),
   /** The image in each drive; null for an empty one. A change needs no restart. */
   cdroms: z.array(imageRefSchema.nullable()).max(CDROMS).default([]),
@@ -60,9 +60,9 @@ export const bootSchema = z.strictObject({
 /** The machine of an image-based VM. */
 export type Boot = z.infer<typeof bootSchema>;
 
-/** What makes a machine the same one for its guest. It stays through moves, and backups carry it. */
+/** The values by which a guest recognises its machine as the same one. They survive moves, and backups carry them. */
 export const bootIdentitySchema = z.strictObject({
-  /** Guests may lose their settings or their licence on another type. */
+  /** Guests may lose their settings or their licence on a different machine type. */
   machineType: machineTypeSchema.optional(),
   /** With another id, cloud-init makes new host keys and repeats the user-data. Default: the VM's uid. */
   instanceId: z
@@ -72,5 +72,5 @@ export const bootIdentitySchema = z.strictObject({
   /** Set if its disks may be copies from another machine, and so have that machine's id. */
   isClone: z.literal(true).optional(),
 });
-/** What makes a machine the same one for its guest. */
+/** The values by which a guest recognises its machine as the same one. */
 export type BootIdentity = z.infer<typeof bootIdentitySchema>;

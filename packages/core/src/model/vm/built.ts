@@ -29,7 +29,9 @@ export const pinSchema = z.strictObject({
   locked: flakeRefSchema.optional(),
   /** The copy in the Nix store: a `path:` reference with its hash. */
   stored: flakeRefSchema.optional(),
-  /** The default that it stands for. Absent if the VM's spec names the reference. */
+  /**
+   * The default source (nixpkgs or microvm.nix) that this pin resolves. Absent if the VM's spec names the reference.
+   */
   role: since(6, 'omit', z.enum(SOURCE_ROLES).optional()),
   agentId: agentIdSchema,
 });
@@ -43,9 +45,9 @@ const fields = {
   /** Store path of the runner. */
   runner: z.string().max(512),
   pins: z.array(pinSchema).max(PINS_MAX),
-  /** Of a guest that n3x describes. Its later builds keep it. */
+  /** Only for a generated NixOS VM. Its later builds keep the value. */
   stateVersion: since(6, 'omit', stateVersionSchema.optional()),
-  /** Of an image-based VM. Its later builds keep it. */
+  /** Only for an image-based VM. Its later builds keep the value. */
   machineType: since(6, 'omit', machineTypeSchema.optional()),
   /** Hash of the flake of its template, if it was made from one. VMs with the same hash can use that template. */
   template: since(
@@ -75,10 +77,10 @@ export const knownBuildSchema = z.strictObject({
 /** A build of a VM and the inputs it was made from. */
 export type KnownBuild = z.infer<typeof knownBuildSchema>;
 
-/** The sources for a build on a confined host. The servers choose them. */
+/** A confined host's request for the sources of a build. The servers choose them. */
 export const lookupSchema = z.strictObject({
-  /** Of the VM. After a failed build, any change makes the host ask again. */
+  /** The VM's generation. After a failed build, any change makes the host ask again. */
   generation: z.int().min(1),
-  /** Absent until the leader has looked. The host looks up the rest itself. */
+  /** Absent until the leader has resolved the sources. The host resolves any remaining ones itself. */
   pins: z.array(pinSchema).max(PINS_MAX).optional(),
 });

@@ -4,10 +4,13 @@ import { assert } from '../../base/assert.ts';
 import { VM_FIELDS } from './fields/table.ts';
 import type { InlineSource, Interface, VmSpec } from './vm.ts';
 
-/** The spec of a VM that n3x describes. */
+/** The spec of a VM with an inline source, as opposed to a user's own flake. */
 export type InlineSpec = VmSpec & { readonly source: InlineSource };
 
-/** The spec for a clone, and what it lacks. It names no existing volume. `interfaces` replace those of the source. */
+/**
+ * Returns the spec for a clone, and the settings that were left out of it. The spec names no existing volume.
+ * `interfaces`, if given, replace those of the source.
+ */
 export function clonedSpec(
   of: InlineSpec,
   interfaces?: Interface[],
@@ -24,7 +27,10 @@ export function clonedSpec(
   return { spec: { ...spec, source: { ...source, ...(interfaces && { interfaces }) } }, leftOut };
 }
 
-/** What a copy of the volumes means for the identity inside the guest. */
+/**
+ * Returns notes about the identity that a clone's guest inherits from `name` through the copied volumes, such as ssh
+ * host keys.
+ */
 export function guestNotes(name: string, { boot, volumes }: InlineSource): string[] {
   if (boot === undefined) {
     const etc = volumes.find(({ mountPoint = '' }) => /^\/(?:etc(?:\/ssh)?\/?)?$/.test(mountPoint));

@@ -1,4 +1,4 @@
-/** What the console of a Linux guest tells about its state. The patterns are the words of Linux, systemd and NixOS. */
+/** Infers a Linux guest's state from its console output. The patterns match messages of Linux, systemd and NixOS. */
 
 /** The beginning of the lines in which a generated guest reports its failed units. */
 export const UNITS_MARK = 'n3x: failed units:';
@@ -48,8 +48,8 @@ export function showsEmergency(text: string): boolean {
 }
 
 /**
- * The crash that has reset a guest, as a state for `standstillOf`. Undefined if an orderly shutdown follows, because
- * then somebody has only displayed an old log.
+ * Returns the crash that has reset a guest, as a state for `standstillOf`. Undefined if there is none, or if an orderly
+ * shutdown follows it, because then somebody has only displayed an old log.
  */
 export function crashIn(text: string): 'reset-by-panic' | 'reset-by-watchdog' | undefined {
   const lastBoot = sinceLastShutdown(text);

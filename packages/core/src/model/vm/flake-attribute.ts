@@ -31,7 +31,10 @@ export function guestAttribute(host: string, guest: string): string {
   return `${host}.microvm.vms.${guest}`;
 }
 
-/** The spec of a VM for use under another name. If its name has selected a guest of a host, the result names that guest. */
+/**
+ * Returns a VM's spec for use under a different VM name. If the VM's name has selected a guest in a host's
+ * configuration, the result names that guest explicitly.
+ */
 export function withNamedGuest({ spec, status }: Pick<Vm, 'spec' | 'status'>): VmSpec {
   const { source } = spec;
   const attribute = status.evaluated?.guest?.attribute;

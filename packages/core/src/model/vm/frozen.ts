@@ -1,4 +1,7 @@
-/** VMs whose host lost its lease: when a frozen one may go on. */
+/**
+ * Decides whether a VM that was frozen when its host lost its lease may be thawed there, and so resume without a
+ * reboot.
+ */
 
 import { moveOf } from '../move/move.ts';
 import { type Vm, vmVolumes } from './vm.ts';
@@ -6,31 +9,39 @@ import { type Vm, vmVolumes } from './vm.ts';
 /** Reason in the status of a VM that the fencing watchdog has frozen. */
 export const FROZEN = 'Frozen';
 
-/** The generation, restarts and volumes of a VM as one text, stored as `takenFrom.wish`. A change of it rules out a thaw. */
+/**
+ * Joins a VM's generation, restart count and volume uids into one string, stored as `takenFrom.wish`. If the string
+ * changes, the VM cannot be thawed.
+ */
 function fingerprintOf(vm: Vm): string {
   return [vm.generation, vm.restarts, ...vmVolumes(vm).map(({ uid }) => uid)].join(' ');
 }
 
-/** What to remember of a frozen VM that is taken off its host; undefined when no process of it can go on there. */
+/**
+ * Returns the record to store when a frozen VM is taken off its host. Undefined if its process could not resume there.
+ */
 export function takenFrom(vm: Vm): Vm['takenFrom'] {
   const { assignment, moving, power, status } = vm;
   const runsOn = moving === undefined || moveOf(vm)?.live !== undefined;
-  const mayGoOn = assignment !== null && runsOn && power === 'running';
-  return mayGoOn && vmVolumes(vm).every(({ created }) => created) && status.halt === undefined
+  const mayResume = assignment !== null && runsOn && power === 'running';
+  return mayResume && vmVolumes(vm).every(({ created }) => created) && status.halt === undefined
     ? { ...assignment, wish: fingerprintOf(vm) }
     : undefined;
 }
 
 /**
- * The epoch under which the VM would go on at `hostId`, because no other host has had it since it was taken from there, and
- * nobody has changed it. Otherwise undefined.
+ * Returns the epoch under which a frozen VM may resume on `hostId`. Undefined unless no other host has had the VM since
+ * it was taken from there, and nobody has changed it.
  */
 export function formerEpoch(vm: Vm, hostId: number): number | undefined {
   const former = vm.takenFrom;
   return former?.hostId === hostId && former.wish === fingerprintOf(vm) && !vm.deleting ? former.epoch : undefined;
 }
 
-/** Index of the entry that gave the VM its host; 0 without one. It is later than the epoch if the VM went back, or migrated live. */
+/**
+ * Returns the index of the entry that gave the VM its host, or 0 if it has no host. The index is later than the epoch
+ * if the VM returned to its former host, or migrated live.
+ */
 export function assignedAt({ assignment, decision }: Vm): number {
   return assignment === null ? 0 : Math.max(assignment.epoch, decision?.index ?? 0);
 }

@@ -31,7 +31,7 @@ export function haveSameKeys(a: VmSpec, b: VmSpec): boolean {
   return keysWithout(keysOf(a), keysOf(b)).length + keysWithout(keysOf(b), keysOf(a)).length === 0;
 }
 
-/** Whether the seed sets the keys at every boot. */
+/** Whether the guest's cloud-init seed sets the keys at every boot. */
 export function setsKeysAtBoot({ source }: VmSpec): boolean {
   return source.kind === 'inline' && source.boot?.cloudInit === true && source.boot.os !== 'windows';
 }
@@ -42,7 +42,7 @@ export interface Keyed {
   readonly keyChange?: Omit<WantedKeys, 'keys'> | undefined;
 }
 
-/** What the guest of a VM should have. */
+/** Returns the keys that a VM's guest should have, and those that it must not have. */
 export function wantedKeys({ spec, keyChange }: Keyed): WantedKeys {
   return { generation: keyChange?.generation ?? 0, keys: keysOf(spec), removed: keyChange?.removed ?? [] };
 }

@@ -11,7 +11,7 @@ export const NEWEST_HARDWARE = 3;
 export const PANIC_HARDWARE = 3;
 /** Maximum number of queues of one network card. */
 export const NET_QUEUES_MAX = 64;
-/** Highest limit on the data of a VM's volumes, in MiB per second. */
+/** Highest allowed limit on a VM's disk throughput, in MiB per second. */
 export const DISK_RATE_MAX = 1_048_576;
 /** `none`: direct I/O where the pool allows it. `writeback`: through the host's page cache. Both pass flushes on. */
 export const DISK_CACHES = ['none', 'writeback'] as const;

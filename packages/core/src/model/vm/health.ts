@@ -6,11 +6,14 @@ import { HEALTH_DEFAULTS, RESTART_DEFAULTS } from './health-defaults.ts';
 
 const portSchema = z.int().min(1).max(65_535);
 
-/** A probe. The same kinds serve for readiness (has the guest booted?) and health (is it still well?). */
+/** A probe. The same kinds serve for readiness (has the guest booted?) and health (does it still work?). */
 export const probeSchema = z.discriminatedUnion('type', [
   /** Succeeds while the hypervisor's process runs. */
   z.strictObject({ type: z.literal('process') }),
-  /** A console line matches this regular expression. Printed lines cannot be taken back, so this is no health probe. */
+  /**
+   * A console line matches this regular expression. A printed line stays true for ever, so this cannot be a health
+   * probe.
+   */
   z.strictObject({ type: z.literal('console'), pattern: z.string().min(1).max(256) }),
   /** The guest's systemd has sent READY=1 to its runner's unit (sd_notify(3)), and no STOPPING=1 since. */
   z.strictObject({ type: z.literal('notify') }),

@@ -25,18 +25,21 @@ export function isEnlightenment(flag: string): boolean {
   return flag.startsWith('hv-');
 }
 
-/** A flag, and all enlightenments that it needs. */
-export function withNeeds(flag: string): string[] {
-  return [flag, ...(NEEDS.get(flag) ?? []).flatMap(withNeeds)];
+/** Returns a flag and, recursively, the enlightenments that it requires. */
+export function withPrerequisites(flag: string): string[] {
+  return [flag, ...(NEEDS.get(flag) ?? []).flatMap(withPrerequisites)];
 }
 
-/** What Windows should also get from hardware revision 2 on, if its CPU has these features. */
+/** Returns the additional enlightenments that Windows gets from hardware revision 2 on, given its CPU's features. */
 export function furtherHyperV(features: ReadonlySet<string>): readonly string[] {
-  // That one speeds up Hyper-V inside the guest, and exists only for Intel's virtualization.
+  // `hv-evmcs` speeds up Hyper-V inside the guest, and exists only for Intel's virtualization.
   return features.has('vmx') ? [...FURTHER, 'hv-evmcs'] : FURTHER;
 }
 
-/** The enlightenments that the KVM or the QEMU of a host lacks. Empty if the host has not asked them. */
+/**
+ * Returns the additional enlightenments that a host's KVM or QEMU lacks. Empty if the host has not reported its
+ * enlightenments.
+ */
 export function missingHyperV(processor: Processor | undefined): string[] {
   if (processor?.hyperV === undefined) return [];
   const offered = ENLIGHTENMENTS.unpack(processor.hyperV);

@@ -1,11 +1,13 @@
-/** A stop that had to kill, in words. */
+/** The message for a stop that had to kill the guest. */
 import type { Killed } from './killed.ts';
 import type { Vm } from './vm.ts';
 
-/** The reason of the event about it. */
+/** The reason in the event about such a stop. */
 export const STOPPED_HARD = 'StoppedHard';
 
-/** What happened, and the way out. The spec of a set's member is changed through its set. */
+/**
+ * Says why the guest was killed, and how to avoid that. For a member of a set, the suggested command updates the set.
+ */
 export function killedText({ name, memberOf }: Pick<Vm, 'name' | 'memberOf'>, { cause, seconds }: Killed): string {
   const update = `n3xctl vm update ${memberOf?.set ?? name}`;
   const lost = 'so unsaved data may be lost';

@@ -2,7 +2,7 @@
 
 import { hex } from '../../base/hex.ts';
 
-/** V8 would look this method up for each character. */
+/** Looked up once, because V8 would otherwise look the method up for each character. */
 const { charCodeAt } = String.prototype;
 
 /** FNV-1a over the UTF-16 units of a text. */

@@ -1,4 +1,4 @@
-/** Which build a VM should run, and whether that build has proved itself. */
+/** A VM's revision: the build that it should run, and whether its guest has become ready with that build. */
 
 import { z } from 'zod';
 import { attributeSchema } from '../names.ts';
@@ -10,7 +10,7 @@ import { FAILED_UNITS_MAX, UNIT_NAME } from './console-signs.ts';
 /** How many past revisions are kept of one VM, and of one set. */
 export const REVISIONS_MAX = 5;
 
-/** Maximum number of taps of a guest that matter. */
+/** Maximum number of taps that are recorded for a guest. */
 const TAPS_MAX = 8;
 /** A tap of a guest, as its configuration has it. */
 export const evaluatedTapSchema = z.strictObject({
@@ -22,9 +22,9 @@ export type EvaluatedTap = z.infer<typeof evaluatedTapSchema>;
 
 /** Maximum number of static addresses that are recorded for a guest. */
 export const STATIC_ADDRESSES_MAX = 4;
-/** What a user's flake decides about its guest, and n3x decides for a generated one. */
+/** Settings of a guest that a user's own flake chooses. For a generated NixOS VM, n3x chooses them. */
 export const evaluatedGuestSchema = z.strictObject({
-  /** Set for an entry of a host's `microvm.vms`: the attribute that names both. */
+  /** Set for an entry of a host's `microvm.vms`: the attribute that names both the host and the guest. */
   attribute: attributeSchema.optional(),
   vsockCid: z.int().optional(),
   /** Static addresses, without their prefix lengths. */
@@ -33,7 +33,10 @@ export const evaluatedGuestSchema = z.strictObject({
 /** What a user's flake decides about its guest. */
 export type EvaluatedGuest = z.infer<typeof evaluatedGuestSchema>;
 
-/** Resources, as evaluated from a configuration. They are copied from the VM's status, so this must take all its fields. */
+/**
+ * Resources, as evaluated from a configuration. They are copied from the VM's status, so this schema must accept all
+ * fields of `evaluated` there.
+ */
 export const evaluatedSchema = z.strictObject({
   vcpu: z.int(),
   memoryMib: z.int(),
@@ -71,22 +74,34 @@ export const revisionSchema = z.strictObject({
   /** Generation of the past revision that this one restores. */
   restores: z.int().min(1).optional(),
   /**
-   * Store path of its runner. Known from the start for a restored build, for others once they have proved themselves.
+   * Store path of its runner. It is known from the start for a restored build, and for others once the guest has been
+   * ready.
    */
   runner: z.string().max(512).optional(),
-  /** Who has reported that runner. */
+  /** The confined host that has reported the runner, if no server vouches for it. */
   agentId: agentIdSchema,
   /** Resources that this runner needs. */
   evaluated: evaluatedSchema.optional(),
   /** Inputs of the restored build. */
   built: knownBuildSchema.optional(),
-  /** Resources of the previous build. Its process may still run until this revision has proved itself. */
+  /**
+   * The resources of the previous build, whose process may still run until the guest has been ready with this revision.
+   */
   held: evaluatedSchema.optional(),
-  /** Set while it is not built, and the VM has no process. The evaluation in the status is then of an earlier build. */
+  /**
+   * Set while the revision is not built, and the VM has no process. The evaluation in the status then belongs to an
+   * earlier build.
+   */
   isCold: z.literal(true).optional(),
-  /** Set if it only adds these volumes, by uid, to a running VM. A process of `runner` goes on without a restart. */
+  /**
+   * Set if the revision only adds these volumes, by uid, to a running VM. A process of `runner` keeps running without a
+   * restart.
+   */
   live: z.strictObject({ runner: z.string().max(512), volumes: z.array(z.string().max(32)).max(16) }).optional(),
-  /** The units that had failed before this update, and do not count against it. Absent if the guest did not tell. */
+  /**
+   * The units that had failed before this update, and do not count against it. Absent if the guest did not report its
+   * units.
+   */
   failedUnitsBefore: failedUnitsSchema.optional(),
   /** Reason of the failure, in one line. */
   message: z.string().max(1024).optional(),

@@ -1,13 +1,19 @@
-/** What it means when QEMU does not execute a guest (qemu-qmp-ref(7), `RunState`). */
+/**
+ * Translates the run states in which QEMU does not execute a guest (qemu-qmp-ref(7), `RunState`) into a reason and a
+ * message for the VM's status.
+ */
 
 /** Reason in the status of a guest that QEMU has stopped by itself. That counts as an exit with an error. */
 export const CRASHED = 'Crashed';
-/** Reason in the status of a guest that waits for room on its disk. QEMU holds its last writes. */
+/** Reason in the status of a guest that is paused until its disk has free space. QEMU holds its last writes. */
 export const IO_ERROR = 'IoError';
 const PAUSED = 'Paused';
 /** Reason in the status of a guest whose boot has stopped at a shell. */
 export const EMERGENCY_MODE = 'EmergencyMode';
-/** n3x's own state for a guest that has shut down, while another hypervisor than QEMU runs on. That counts as a clean exit. */
+/**
+ * n3x's own state for a guest that has shut down while its hypervisor, which is not QEMU, keeps running. It counts as a
+ * clean exit.
+ */
 export const POWERED_OFF = 'powered-off';
 
 /** States that only a command on the monitor, or an argument of QEMU, brings about. */
@@ -31,13 +37,13 @@ const CRASHES: ReadonlyMap<string, string> = new Map([
   ['debug', 'the guest has stopped at a breakpoint'],
 ]);
 
-/** n3x's own states for a guest that a crash has reset. Only its console tells of that. */
+/** n3x's own states for a guest that a crash has reset. Only the guest's console shows such a crash. */
 const RESETS: ReadonlyMap<string, string> = new Map([
   ['reset-by-panic', "the guest's kernel has panicked"],
   ['reset-by-watchdog', 'the guest hung, and its watchdog device has expired'],
 ]);
 
-/** Why a guest stands still, as in a status. */
+/** Why a guest is not executing, in the form of a VM's status. */
 export interface Standstill {
   readonly reason: typeof CRASHED | typeof IO_ERROR | typeof PAUSED | 'PoweredOff';
   readonly message: string;
@@ -59,7 +65,7 @@ export function standstillOf(runState: string): Standstill {
   return { reason: CRASHED, message: RESETS.get(runState) ?? `${cause} (QEMU's state: ${runState})` };
 }
 
-/** Whether the guest has stopped for good in a process that runs on. n3x never continues such a guest. */
+/** Whether the guest has stopped for good while its process keeps running. n3x never resumes such a guest. */
 export function isCrash(runState: string | undefined): boolean {
   if (runState === POWERED_OFF) return true;
   return runState !== undefined && runState !== 'running' && standstillOf(runState).reason === CRASHED;

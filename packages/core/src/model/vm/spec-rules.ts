@@ -1,16 +1,19 @@
-/** Rules of a spec that need no cluster. The state machine and the check of a flake both ask here. */
+/**
+ * Validates the parts of a spec that need no cluster state. Both the state machine and the check of a flake use these
+ * rules.
+ */
 
 import { hasOwnCode } from '../volume/vm-data.ts';
 import { isFenced, type VmSpec } from './vm.ts';
 
-/** Why a VM cannot have its limit for lost data. */
+/** Returns an error message if a VM has `maxLossSeconds`, but lacks the failover or the volumes that this needs. */
 export function maxLossProblem(name: string, spec: VmSpec, mayHaveVolumes = true): string | undefined {
   if (spec.maxLossSeconds === undefined || (isFenced(spec) && mayHaveVolumes && spec.disposable !== true))
     return undefined;
   return `VM ${name} has a limit for lost data, which needs --failover restart and volumes that n3x manages and keeps`;
 }
 
-/** Why a VM cannot have its forwards: as a sentence, and as the issue of that field. */
+/** Returns an error if a VM forwards the same host port twice: as a full sentence, and as an issue of that field. */
 export function forwardProblem(name: string, { source }: VmSpec): { message: string; issue: string } | undefined {
   const ports = (source.kind === 'inline' ? source.forwards : []).flatMap(({ protocol, hostPort }) =>
     hostPort === undefined ? [] : `${protocol}/${hostPort}`,
@@ -29,7 +32,7 @@ export function unknownVolumeText(spec: VmSpec, volume: string): string {
   return `there are settings for a volume ${volume}, which the VM lacks: correct the name${later}`;
 }
 
-/** For settings of a VM's size that its own configuration overrides. */
+/** Returns the note for size settings, such as memory, that the guest's own configuration overrides. */
 export function sizeFromFlakeText(settings: readonly string[]): string {
   const options = settings.map((one) => (one === 'memory' ? 'microvm.mem' : `microvm.${one}`));
   return `the guest's own configuration decides its ${settings.join(' and ')}, and this value only reserves room until the first build: set ${options.join(' and ')} there`;

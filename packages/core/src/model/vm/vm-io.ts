@@ -1,4 +1,7 @@
-/** How a host serves the disks and network cards of a QEMU guest. The guest cannot see this, so each start decides again. */
+/**
+ * How a host serves the disks and network cards of a QEMU guest. The guest cannot see these choices, so the host makes
+ * them again at each start.
+ */
 import { z } from 'zod';
 import { since } from '../since.ts';
 import { DISK_CACHES, DISK_RATE_MAX, FIRST_HARDWARE, NEWEST_HARDWARE, PANIC_HARDWARE } from './hardware-revision.ts';
@@ -25,11 +28,11 @@ export type DiskSettings = z.infer<z.ZodObject<typeof diskSettingFields>>;
 /** Maximum number of fallbacks that a host reports of one VM. */
 export const FALLBACKS_MAX = 8;
 
-/** What a process was started with. */
+/** The I/O features that a VM's process was started with. */
 export const vmIoSchema = z.strictObject({
   uses: z.array(z.enum(['direct-io', 'io_uring', 'iothread', 'vhost-net'])).max(4),
-  /** What its host lacks, with the way out. One line each. */
+  /** One line for each feature that the host lacks, with the remedy. */
   fallbacks: z.array(z.string().max(320)).max(FALLBACKS_MAX),
 });
-/** What a process was started with. */
+/** The I/O features that a VM's process was started with. */
 export type VmIo = z.infer<typeof vmIoSchema>;

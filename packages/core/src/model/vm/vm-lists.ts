@@ -12,7 +12,8 @@ export interface VmList {
   readonly names: (spec: VmSpec) => readonly string[];
 }
 
-function ofGuest(names: (source: InlineSource) => readonly string[] | undefined): VmList['names'] {
+/** Makes a `names` function that reads the inline source of a spec. A flake source has no items. */
+function fromInlineSource(names: (source: InlineSource) => readonly string[] | undefined): VmList['names'] {
   return ({ source }) => (source.kind === 'inline' ? (names(source) ?? []) : []);
 }
 
@@ -26,24 +27,30 @@ function labelsIn(rules: readonly { readonly label: string }[] = []): string[] {
   return rules.map(({ label }) => label);
 }
 
-/** All of them. Volumes and CD-ROMs have their own verbs and rules. */
+/** All such lists. Volumes and CD-ROMs are not among them, because they have their own commands and rules. */
 export const VM_LISTS: readonly VmList[] = [
   { flag: 'label', noun: 'labels', names: ({ labels }) => Object.keys(labels) },
   {
     flag: 'forward',
     noun: 'ports',
-    names: ofGuest(({ forwards }) => forwards.map((one) => `${one.guestPort}${one.protocol === 'udp' ? '/udp' : ''}`)),
+    names: fromInlineSource(({ forwards }) =>
+      forwards.map((one) => `${one.guestPort}${one.protocol === 'udp' ? '/udp' : ''}`),
+    ),
   },
-  { flag: 'net', noun: 'networks', names: ofGuest(({ interfaces }) => interfaces.map(interfaceName)) },
-  { flag: 'ssh-key', noun: 'ssh keys', names: ofGuest(({ sshKeys }) => sshKeys?.map((key) => keysText([key]))) },
+  { flag: 'net', noun: 'networks', names: fromInlineSource(({ interfaces }) => interfaces.map(interfaceName)) },
+  {
+    flag: 'ssh-key',
+    noun: 'ssh keys',
+    names: fromInlineSource(({ sshKeys }) => sshKeys?.map((key) => keysText([key]))),
+  },
   { flag: 'secret', noun: 'secrets', names: ({ secrets = [] }) => secrets },
   { flag: 'after', noun: 'predecessors', names: ({ after = [] }) => after },
-  { flag: 'device', noun: 'devices', names: ofGuest(({ devices }) => devices) },
-  { flag: 'share', noun: 'shares', names: ofGuest(({ shares }) => shares?.map(({ name }) => name)) },
+  { flag: 'device', noun: 'devices', names: fromInlineSource(({ devices }) => devices) },
+  { flag: 'share', noun: 'shares', names: fromInlineSource(({ shares }) => shares?.map(({ name }) => name)) },
   {
     flag: 'module',
     noun: 'modules',
-    names: ofGuest(({ modules }) => modules.map((one) => (one.kind === 'flake' ? one.attribute : one.name))),
+    names: fromInlineSource(({ modules }) => modules.map((one) => (one.kind === 'flake' ? one.attribute : one.name))),
   },
   { flag: 'require', noun: 'required labels', names: ({ placement }) => Object.keys(placement.requireLabels) },
   { flag: 'feature', noun: 'required features', names: ({ placement }) => placement.features ?? [] },

@@ -5,7 +5,10 @@ import { buildGeneration, type Vm, type VmSpec } from './vm.ts';
 /** A source that a spec needs: a default one by its role, or one that the spec names. */
 export type Need = Pick<Pin, 'role'> & { readonly ref?: string };
 
-/** The sources of an inline spec, in the order of its pins. A flake source has none, and neither has one with `boot`. */
+/**
+ * Returns the sources that an inline spec needs, in the order of its pins. Empty for a flake source, and for an
+ * image-based VM.
+ */
 export function needsOfSpec({ source }: VmSpec): Need[] {
   if (source.kind !== 'inline' || source.boot !== undefined) return [];
   const refs = [source.nixpkgs, source.microvm, ...source.modules.map((one) => ('ref' in one ? one.ref : undefined))];
@@ -35,7 +38,7 @@ export function awaitsLookup(vm: Vm): boolean {
   return vm.lookup !== undefined && vm.lookup.pins === undefined && vm.lookup.generation === vm.generation;
 }
 
-/** The build of the VM that the log knows best: the wanted one, else the one before. */
+/** Returns the VM's most relevant known build: the requested build if the log has it, or else the previous build. */
 export function latestBuild(vm: Vm): KnownBuild | undefined {
   const { revision, status } = vm;
   return status.built?.generation === buildGeneration(vm)
@@ -48,7 +51,10 @@ function restoredBuild({ revisions, status }: Vm): KnownBuild | undefined {
   return revisions?.findLast(({ generation, built }) => built && generation > (status.built?.generation ?? 0))?.built;
 }
 
-/** The pins that the VM's next build must keep. Undefined for a new VM that is no clone, and after a request to rebuild. */
+/**
+ * Returns the pins that the VM's next build must keep. Undefined for a new VM that is not a clone, and after a request
+ * to rebuild.
+ */
 export function ownPins(vm: Vm): readonly Pin[] | undefined {
   const built = latestBuild(vm);
   if (built === undefined) return vm.revision?.rebuilds === undefined ? vm.clonedFrom?.pins : undefined;
@@ -58,8 +64,8 @@ export function ownPins(vm: Vm): readonly Pin[] | undefined {
 }
 
 /**
- * Pins from before command format 6 have no roles. Those that their spec does not name belong to its defaults, in order.
- * A single one stands for both.
+ * Adds roles to pins from before command format 6, which have none. Pins whose references the spec does not name belong
+ * to its default sources, in order. A single such pin stands for both.
  */
 function withRoles(pins: readonly Pin[], spec: VmSpec): readonly Pin[] {
   if (pins.some(({ role }) => role !== undefined)) return pins;

@@ -161,7 +161,7 @@ function devicesProblem(source: {
   return twice && `something else is mounted at ${twice.mountPoint} too`;
 }
 
-/** Whether these are ports of a source without user networking. */
+/** Whether a source has forwarded ports but no user networking, so that the host's firewall must forward them. */
 function arePublished(forwards: readonly Forward[], source: unknown): boolean {
   return forwards.length > 0 && !forwardsItself(source as InlineSource);
 }
@@ -197,7 +197,8 @@ export const inlineSourceSchema = z
     const missing = machineVolumes(boot)
       .filter(({ name }) => !volumes.some((one) => one.name === name))
       .slice(0, Math.max(0, VOLUMES_MAX - volumes.length));
-    // They belong to the first disk, and share its fate. Disks that are added later come after them.
+    // The firmware and TPM volumes get the first disk's `pool` and `keep`, and follow it in the list. Disks that are
+    // added later come after them.
     const { pool, keep } = volumes[0] ?? {};
     const added = missing.map((one) => ({ ...one, ...(pool && { pool }), ...(keep && { keep }) }));
     return { ...source, volumes: volumes.toSpliced(1, 0, ...added) };
@@ -248,7 +249,7 @@ export const inlineSourceSchema = z
 /** A guest described inline. */
 export type InlineSource = z.infer<typeof inlineSourceSchema>;
 
-/** The MACs that a source chooses instead of the cluster. */
+/** Returns the MACs that a source sets explicitly, instead of having the cluster allocate them. */
 export function chosenMacs(source: InlineSource | { readonly kind: 'flake' }): string[] {
   return source.kind === 'inline' ? source.interfaces.flatMap((one) => one.mac ?? []) : [];
 }

@@ -66,7 +66,7 @@ export const vmSpecSchema = z
       .min(16)
       .max(64 * 1_048_576)
       .default(512),
-    /** The CPU of a guest on QEMU: `MODEL[,+FLAG,-FLAG]`. Absent: the best one with which it can migrate live. */
+    /** The CPU of a guest on QEMU: `MODEL[,+FLAG,-FLAG]`. Absent: the best model with which the VM can migrate live. */
     cpu: since(
       7,
       'refuse',
@@ -157,7 +157,7 @@ export type Power = z.infer<typeof powerSchema>;
 export const allocationSchema = z.strictObject({
   /** vsock context id, 3 and up. */
   cid: z.int().min(3),
-  /** One per interface: that of the spec, or a locally administered one. */
+  /** One per interface: the MAC from the spec, or else a locally administered one. */
   macs: z.array(z.string()),
   /** Interface names on the host, at most 15 characters, one per interface. */
   interfaceNames: z.array(z.string()),
@@ -253,7 +253,7 @@ export const vmStatusSchema = z.strictObject({
   failedUnits: since(8, 'omit', failedUnitsSchema.optional()),
   /** Set while it waits for the VMs in `after`: the Raft index at which it began. */
   waitIndex: since(7, 'omit', z.int().min(1).optional()),
-  /** The highest `waitIndex` of another VM at which its host has seen it ready. */
+  /** The highest `waitIndex` of another VM at which this VM's host has seen this VM ready. */
   readyIndex: since(7, 'omit', z.int().min(1).optional()),
   /** The VMs in `after` that were not ready when its process started. */
   skipped: since(
@@ -311,7 +311,7 @@ export const vmSchema = z.strictObject({
   forced: z.strictObject({ generation: z.int(), restarts: z.int() }).optional(),
   /** Set by a delete request. The record is removed once the host has removed the VM. */
   deleting: z.boolean(),
-  /** With `deleting`: its host keeps the VM as it is and only removes the marks of n3x. */
+  /** With `deleting`: the host keeps the VM as it is, and only removes what marks it as managed by n3x. */
   releasing: z.literal(true).optional(),
   /** Set while nobody can delete it or its data. */
   protected: z.literal(true).optional(),
@@ -320,8 +320,8 @@ export const vmSchema = z.strictObject({
   allocation: allocationSchema,
   assignment: assignmentSchema.nullable(),
   /**
-   * `released`: it reserves no vCPUs and no memory, and its host does not start it. `kept`: it is stopped for some work, and
-   * reserves them for its next start. Absent before command format 8.
+   * The exceptions to its ordinary reservation of vCPUs and memory. `released`: it reserves none, and its host does not
+   * start it. `kept`: it is stopped for some work, and keeps them for its next start. Absent before command format 8.
    */
   room: z.enum(['released', 'kept']).optional(),
   /** Its last assignment, from a failover until it gets a host. Its process may be frozen there; see `frozen.ts`. */
@@ -349,7 +349,10 @@ export const vmSchema = z.strictObject({
   transferFailure: z.strictObject({ index: z.int().min(1), message: z.string().max(512) }).optional(),
   /** Set when its guest has used other volumes than these, until a user decides which it keeps. */
   foundVolumes: foundVolumesSchema.optional(),
-  /** A build up to this generation may be of a spec that a recovery has lost. It runs on, but does not start again. */
+  /**
+   * A build up to this generation may come from a spec that a recovery has lost. Such a build keeps running, but is not
+   * started again.
+   */
   lostGeneration: z.int().min(1).optional(),
   /** The hosts that get its replicas, and why there are too few. Absent when it is not replicated. */
   replication: replicationSchema.optional(),
@@ -359,11 +362,11 @@ export const vmSchema = z.strictObject({
   backups: vmBackupsSchema.optional(),
   /** The backup that it was created from, or last restored from. */
   restoredFrom: backupIdSchema.optional(),
-  /** The name that its source had. Its first build keeps the `pins` of that VM. */
+  /** For a clone: the name that its source VM had. The clone's first build keeps the `pins` of that VM. */
   clonedFrom: z.strictObject({ name: vmNameSchema, pins: z.array(pinSchema).max(PINS_MAX).optional() }).optional(),
-  /** Its last name, and the generation at which that changed. Older builds have the old name. */
+  /** Its previous name, and the generation of the rename. Older builds have the old name. */
   renamed: z.strictObject({ from: vmNameSchema, generation: z.int().min(1) }).optional(),
-  /** The host that may have data of it that n3x does not manage. */
+  /** The host that may hold unmanaged data of this VM, outside its volumes. */
   home: z.strictObject({ hostId: z.int().min(1), host: nameSchema }).optional(),
   /** Set while a move is being prepared or the VM is leaving its host. */
   moving: movingSchema.optional(),
@@ -399,7 +402,7 @@ export const vmSchema = z.strictObject({
   lookup: lookupSchema.optional(),
   /** Past builds, oldest first; absent when there are none. */
   revisions: z.array(pastRevisionSchema).max(REVISIONS_MAX).optional(),
-  /** NixOS's `system.stateVersion` of a guest that n3x describes. Its first build or its backup sets it. */
+  /** NixOS's `system.stateVersion` of a generated NixOS VM. Its first build or its backup sets it. */
   stateVersion: stateVersionSchema.optional(),
   /** The hardware revision that it was created with; the first when absent. Its spec may name another. */
   hardware: hardwareRevisionSchema.optional(),
@@ -417,7 +420,7 @@ export const vmSchema = z.strictObject({
   formerAddresses: z.array(formerAddressSchema).max(FORMER_ADDRESSES_MAX).optional(),
   /** Its last known addresses on networks with a bridge. */
   seenAddresses: z.array(seenAddressSchema).optional(),
-  /** The profile of its links, in both directions. Absent: the profile of each network. */
+  /** The link profile with which its traffic is shaped, in both directions. Absent: the profile of each network. */
   shape: nameSchema.optional(),
   /** The set that it belongs to. */
   memberOf: membershipOfSetSchema.optional(),
@@ -467,7 +470,10 @@ export function withoutProcess(status: VmStatus): VmStatus {
   return others;
 }
 
-/** Whether its host may still have it under an earlier name. The host reports no later generation until that is gone. */
+/**
+ * Whether a VM's host may still have it under an earlier name. The host reports no later generation until the old name
+ * is gone.
+ */
 export function isRenaming({ assignment, renamed, status }: Vm): boolean {
   return assignment !== null && status.observedGeneration < (renamed?.generation ?? 0);
 }
@@ -499,7 +505,10 @@ export function isFenced(spec: VmSpec): boolean {
   return vmFailover(spec) === 'restart';
 }
 
-/** Whether the fencing watchdog of its host covers it. When failover is turned on, this comes first. */
+/**
+ * Whether the fencing watchdog of its host covers a VM. When failover is turned on, the watchdog covers the VM before
+ * its spec changes.
+ */
 export function isWatched({ spec, fenceChange }: Vm): boolean {
   return isFenced(spec) || fenceChange?.isWatched === true;
 }

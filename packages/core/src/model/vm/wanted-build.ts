@@ -2,7 +2,7 @@
 import type { KnownBuild } from './built.ts';
 import { buildGeneration, type Vm } from './vm.ts';
 
-/** Whether the restored build has host ports, volumes or a name that the VM no longer has. */
+/** Whether the build that a rollback restores has host ports, volumes or a name that the VM no longer has. */
 export function restoresOutdated({ revision, portsGeneration = 1, volumesGeneration = 1, renamed }: Vm): boolean {
   if ((revision?.built?.generation ?? revision?.restores ?? 1) < volumesGeneration) return true;
   const madeAt = Math.max(revision?.restores ?? 1, revision?.built?.generation ?? 1);

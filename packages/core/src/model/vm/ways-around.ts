@@ -1,17 +1,20 @@
-/** The ways around what an update cannot change. Each keeps the data. `tests/e2e/ways-around.test.ts` runs their commands. */
+/**
+ * Messages with workarounds for settings that an update cannot change. Each workaround keeps the data.
+ * `tests/e2e/ways-around.test.ts` runs their commands.
+ */
 
-/** Commands of n3xctl, in the order in which a user runs them. */
+/** Formats n3xctl commands as a list for a sentence, in the order in which a user runs them. */
 export function commandsText(...lines: readonly string[]): string {
   const all = lines.map((line) => `\`n3xctl ${line}\``);
   return all.length < 2 ? all.join() : `${all.slice(0, -1).join(', ')} and ${all.at(-1)}`;
 }
 
-/** Commands that need a stopped VM. */
+/** Formats commands that need a stopped VM, between a `vm stop` and a `vm start`. */
 export function whileStoppedText(vm: string, ...lines: readonly string[]): string {
   return commandsText(`vm stop ${vm} --wait`, ...lines, `vm start ${vm}`);
 }
 
-/** Why a VM keeps its kind of guest, and how a new VM gets its volumes. */
+/** Says that a VM cannot change between Nix-built and image-based, and how to give its volumes to a new VM. */
 export function otherKindText(vm: string, volumes: readonly { readonly name: string }[]): string {
   const why = `${vm} cannot change between a VM that Nix builds and an image-based VM: create another VM`;
   const name = volumes.at(-1)?.name;
@@ -20,7 +23,10 @@ export function otherKindText(vm: string, volumes: readonly { readonly name: str
   return `${why} with --no-start. To give it a disk, run ${lines}`;
 }
 
-/** The way to a set with other settings, if its VMs can take the old disks. `flags` name the settings. */
+/**
+ * Explains how to replace a set with one that has different settings, if the new VMs can use the old disks. `flags`
+ * name the settings.
+ */
 export function otherSetAdvice(set: string, flags: string): string {
   const create = commandsText(`vm create NEW --like ${set} --count N ${flags} --no-start`);
   const remove = commandsText(`vm delete ${set} --keep-volumes --wait`);
@@ -28,33 +34,40 @@ export function otherSetAdvice(set: string, flags: string): string {
   return `create another set with ${create}. Then ${remove} keeps the old disks, ${attach} gives one to a new VM, and ${commandsText('vm start NEW')} starts the set`;
 }
 
-/** The same for larger disks. The VM of a set takes no disk that is smaller than its own. */
+/**
+ * Explains how to give a set larger disks. The old disks must grow first, because a VM of a set accepts no disk that is
+ * smaller than its own.
+ */
 export function largerSetAdvice(set: string, sizes: readonly (readonly [volume: string, size: string])[]): string {
   const grow = commandsText(...sizes.map(([volume, size]) => `volume grow ${set}-0/${volume} ${size}`));
   return `run ${grow}, and the same for its other VMs. If future VMs need that size too, afterwards ${otherSetAdvice(set, '...')}`;
 }
 
-/** The same if the old disks do not fit, so that their data must be copied while the old set exists. */
+/**
+ * Explains how to replace a set if the old disks do not fit the new one, so that their data must be copied while the
+ * old set exists.
+ */
 export function copiedSetAdvice(set: string): string {
   const create = commandsText(`vm create NEW --like ${set} --count N ...`);
   const remove = commandsText(`vm delete ${set} --keep-volumes --wait`);
   return `create another set with ${create}, and copy the data between the guests, since the old disks do not fit it. Only then run ${remove}`;
 }
 
-/** The command that puts one card of a VM on another network. Its other cards stay. */
+/** Returns the command that moves one network card of a VM to a different network. Its other cards stay. */
 export function otherCardCommand(vm: string, from: string, to: string): string {
   return `vm update ${vm} --remove-net ${from} --add-net ${to}`;
 }
 
-/** The way to a network with another subnet or link. */
+/** Explains how to move VMs to a new network with a different subnet or link. */
 export function otherNetworkAdvice(network: string): string {
   const lines = commandsText('network create NEW ...', `${otherCardCommand('VM', network, 'NEW')} --wait`);
   return `give its VMs another network with ${lines}. They keep their disks`;
 }
 
 /**
- * The same if the new network needs the subnet or the VLAN of the old one. `flags` are those that must differ. A spare network
- * keeps the place and the ports of each card. It lacks the rules of the old one, so no guest runs on it.
+ * Explains how to recreate a network if the new one needs the subnet or the VLAN of the old one. `flags` are those that
+ * must differ. Meanwhile, a spare network preserves the position and the ports of each card. The spare lacks the rules
+ * of the old network, so no guest runs on it.
  */
 export function sameNetworkAdvice(network: string, flags: string): string {
   const lines = whileStoppedText(

@@ -1,8 +1,11 @@
-/** Places with data in words, and what a user can do about them. */
+/**
+ * Messages about a VM's places (the disk images and shares that its own Nix code declares), and what a user can do
+ * about them.
+ */
 
 import { firstFew } from '../../base/first-few.ts';
 import { pastedWord } from '../../base/shell-word.ts';
-import { type DataPlace, innerPathSchema, isBelow, isInside } from './data-place.ts';
+import { type DataPlace, innerPathSchema, isBelow, isInVmDirectory } from './data-place.ts';
 import { bindingPlaces, placesOf, unsavedPlaces, type VmData } from './vm-data.ts';
 
 /** Maximum number of places that a message names. */
@@ -25,7 +28,7 @@ export function dataPlaceText({ type, path }: Pick<DataPlace, 'type' | 'path'>):
   return type === 'other' ? path : `the ${type} ${path}`;
 }
 
-/** The first few of some places. */
+/** Formats the first few places as a list. */
 export function dataPlacesText(places: readonly DataPlace[]): string {
   return firstFew(places.map(dataPlaceText), NAMED_MAX);
 }
@@ -35,7 +38,7 @@ export function volumeObstacle(place: DataPlace, all: readonly DataPlace[]): str
   const { type, path, readOnly, obstacle } = place;
   if (type === 'unknown' || type === 'other') return 'is not in microvm.volumes or microvm.shares';
   if (isBelow(path, '/dev')) return 'is a block device';
-  if (!isInside(place)) return "is outside the VM's directory";
+  if (!isInVmDirectory(place)) return "is outside the VM's directory";
   if (readOnly === true) return 'is read-only';
   if (obstacle !== undefined) return OBSTACLES[obstacle];
   if (RESERVED.test(path) || !innerPathSchema.safeParse(path).success) return 'has a name that n3x reserves';
@@ -43,7 +46,7 @@ export function volumeObstacle(place: DataPlace, all: readonly DataPlace[]): str
   return nested && `overlaps ${dataPlaceText(nested)}`;
 }
 
-/** The next step for a place that only the VM's host has. */
+/** Returns advice on what to do about a place that only the VM's host has. */
 export function placeAdvice(vm: VmData & Named, place: DataPlace): string {
   const update = `n3xctl vm update ${vm.memberOf?.set ?? vm.name}`;
   if (place.type === 'unknown' && vm.status.evaluated === undefined) return 'its first build shows which it has';
@@ -58,7 +61,10 @@ interface Named {
   readonly memberOf?: { readonly set: string } | undefined;
 }
 
-/** Why a VM cannot leave its host and the way out, as text to follow its name. Undefined if no place keeps it there. */
+/**
+ * Says why a VM cannot leave its host and how to fix that, as a clause to follow the VM's name. Undefined if no place
+ * keeps it there.
+ */
 export function boundText(vm: VmData & Named): string | undefined {
   const places = bindingPlaces(vm);
   const [first] = places;
@@ -69,7 +75,10 @@ export function boundText(vm: VmData & Named): string | undefined {
   return `${has}: ${placeAdvice(vm, first)}`;
 }
 
-/** What no snapshot or backup of a VM has and the way out, as text to follow its name. */
+/**
+ * Says which data of a VM is missing from its snapshots and backups and how to fix that, as a clause to follow the VM's
+ * name.
+ */
 export function unsavedText(vm: VmData & Named): string {
   const fixable = bindingPlaces(vm).find((one) => one.type === 'unknown' || !volumeObstacle(one, placesOf(vm)));
   const wayOut = fixable === undefined ? 'back that up by other means' : placeAdvice(vm, fixable);

@@ -1,4 +1,7 @@
-/** The places where a guest's own Nix code keeps data: `microvm.volumes`, `microvm.shares`, and devices of the host. */
+/**
+ * A "place" is a location where a guest's own Nix code keeps data: an image in `microvm.volumes`, a share in
+ * `microvm.shares`, or a device of the host.
+ */
 import { z } from 'zod';
 
 /** Maximum number of places of one build. A build with more has unknown places. */
@@ -31,8 +34,8 @@ export const dataPlaceSchema = z.strictObject({
   fsType: z.string().max(32).optional(),
   label: labelSchema,
   /**
-   * Why it cannot be a volume. `format`: it is no raw image. `script`: the runner's `preStart` names it. `scratch`: that
-   * script deletes it, and it holds the store's overlay. `mounts`: its host cannot mount volumes.
+   * Why the place cannot become a volume. `format`: it is not a raw image. `script`: the runner's `preStart` names it.
+   * `scratch`: that script deletes it, and it holds the store's overlay. `mounts`: its host cannot mount volumes.
    */
   obstacle: z.enum(['format', 'script', 'scratch', 'mounts']).optional(),
   /** Set if the host had something at this path when it installed the build. */
@@ -46,7 +49,10 @@ export const dataPlacesSchema = z.array(dataPlaceSchema).max(PLACES_MAX);
 /** Stands for all places of a build that n3x knows nothing about. */
 export const UNKNOWN_PLACE: DataPlace = { type: 'unknown', path: '?' };
 
-/** The place that a volume serves. The guest's configuration declares such a volume, and the VM's spec does not. */
+/**
+ * The place that a volume provides the storage for ("serves"). Such a volume is declared by the guest's configuration,
+ * and not by the VM's spec.
+ */
 export const declarationSchema = z.strictObject({
   path: innerPathSchema,
   mountPoint: placePathSchema.optional(),
@@ -61,7 +67,7 @@ export function isOnDisk({ type }: DataPlace): boolean {
 }
 
 /** Whether an image or a share is below the directory of its VM. */
-export function isInside(place: DataPlace): boolean {
+export function isInVmDirectory(place: DataPlace): boolean {
   return isOnDisk(place) && !place.path.startsWith('/');
 }
 

@@ -25,7 +25,7 @@ function differenceText({ volumes = [] }: Vm, found: GuestVolumes): string {
   return fewer === '' ? 'has used the images there' : `has run without ${fewer}`;
 }
 
-/** The difference and the way out, in one line. */
+/** Describes in one line how the volumes differ, and how to resolve that. */
 export function foundVolumesText(vm: Vm, found: GuestVolumes): string {
   const wayOut = `Stop it, and run \`n3xctl vm resolve-volumes ${vm.name} --keep found\`, or \`--keep recorded\``;
   const home = vm.volumes?.[0]?.place?.host ?? found.host;

@@ -1,4 +1,4 @@
-/** The volumes that a guest really uses, after a recovery of the cluster has lost the entries that gave them to it. */
+/** The volumes that a guest really uses, when a recovery of the cluster has lost the log entries that attached them. */
 
 import { z } from 'zod';
 import { nameSchema } from '../names.ts';

@@ -1,14 +1,17 @@
-/** Volumes that come to a VM while it runs. n3xctl uses this too, so it loads no schemas. */
+/** Hot-plugging: adding volumes to a running VM. n3xctl uses this too, so it loads no schemas. */
 
 import { machineIdOf } from '../vm/machine-id.ts';
 import type { InlineSource, Vm } from '../vm/vm.ts';
 
-/** Reasons in the status of a running VM: its host is at work, has failed, or can do no more without a restart. */
+/**
+ * Reasons in the status of a running VM: its host is adding the volume, has failed to, or needs to restart the VM for
+ * it.
+ */
 export const ADDING_VOLUME = 'AddingVolume';
 export const VOLUME_FAILED = 'VolumeNotAdded';
 export const RESTART_NEEDED = 'RestartNeeded';
 
-/** The uids of the volumes that a process of this runner was started without. */
+/** Returns the uids of the volumes that were added after a process of this runner had started. */
 export function lateVolumes({ revision }: Pick<Vm, 'revision'>, runner: string | undefined): readonly string[] {
   return revision?.live !== undefined && revision.live.runner === runner ? revision.live.volumes : [];
 }

@@ -60,16 +60,16 @@ export type PoolFailure = z.infer<typeof poolFailureSchema>;
 /** Maximum length of what a host says about a pool. */
 export const POOL_TEXT_MAX = 256;
 
-/** What is wrong with a pool that works. Each text has its advice. */
+/** The problems of a pool that still works. Each message includes its advice. */
 export const poolHealthSchema = z.strictObject({
   /** It has lost a disk, has had errors, or is short of metadata. */
   degraded: z.string().max(POOL_TEXT_MAX).optional(),
-  /** It has data that n3x has deleted, or has no record of. */
+  /** The pool holds data that n3x has deleted, or has no record of. */
   keptSpace: z.string().max(POOL_TEXT_MAX).optional(),
-  /** Why it makes no new volumes. */
+  /** Why no new volumes are created in the pool. */
   refusal: z.string().max(POOL_TEXT_MAX).optional(),
 });
-/** What is wrong with a pool that works. */
+/** The problems of a pool that still works. */
 export type PoolHealth = z.infer<typeof poolHealthSchema>;
 
 /** The real size of a pool and its free space, in MiB. */
@@ -81,7 +81,7 @@ export type PoolSpace = z.infer<typeof poolSpaceSchema>;
 const LOW_SHARE = 0.15;
 /** With more MiB than this above its reserve, it is short only if its guests could fill it. */
 const LOW_MIB = 10_240;
-/** A shortage ends at this many times its limits. */
+/** A shortage ends only when the free space reaches this multiple of its limits. */
 const RECOVERY_FACTOR = 1.25;
 
 /**
@@ -110,9 +110,9 @@ export const poolFactsSchema = z.strictObject({
   failure: since(6, 'omit', poolFailureSchema.optional()),
   /** Set while it has volumes, and less free space than its reserve. */
   isFull: since(6, 'omit', z.literal(true).optional()),
-  /** Set while it is short of space. It follows in steps, because each change is an entry in the log. */
+  /** Set while it is short of space. It is updated only in coarse steps, because each change is an entry in the log. */
   low: since(8, 'omit', poolSpaceSchema.optional()),
-  /** Absent while it is sound, and while it has failed. */
+  /** Absent while the pool is healthy, and also while it has a `failure`. */
   health: since(8, 'omit', poolHealthSchema.optional()),
 });
 /** Facts that the host detected about a pool. */
@@ -149,17 +149,20 @@ export function poolFailure({ facts }: Pools, pool: string): PoolFailure | undef
   return facts?.pools?.find(({ name }) => name === pool)?.failure;
 }
 
-/** What is wrong with a pool of a host that works; undefined when the host has reported nothing. */
+/** Returns the problems of a host's pool that still works; undefined when the host has reported none. */
 export function poolHealth({ facts }: Pools, pool: string): PoolHealth | undefined {
   return facts?.pools?.find(({ name }) => name === pool)?.health;
 }
 
-/** Whether each snapshot in a pool is a full copy, which takes as much room as the data of its volume. */
+/** Whether each snapshot in a pool is a full copy, which takes as much space as the data of its volume. */
 export function copiesSnapshots(host: Pools, pool: string): boolean {
   return poolAbilities(host, pool)?.snapshots === 'copy';
 }
 
-/** Whether the volumes of a pool are thin devices of LVM or ZFS. A directory on ZFS knows no changes. */
+/**
+ * Whether the volumes of a pool are thin devices of LVM or ZFS. A directory on ZFS does not count: it cannot track
+ * changes.
+ */
 export function isThinPool(host: Pools, pool: string): boolean {
   const can = poolAbilities(host, pool);
   return can?.changes === true && ['lvm-thin', 'zfs'].includes(can.backend);
@@ -170,7 +173,7 @@ export function isPoolInMemory(host: Pools, pool: string): boolean {
   return ['tmpfs', 'ramfs'].includes(poolAbilities(host, pool)?.backend ?? '');
 }
 
-/** Whether a pool is known to protect no running VM: it has neither instant snapshots nor a mirror. */
+/** Whether a pool is known to be unable to replicate a running VM: it has neither instant snapshots nor a mirror. */
 export function blocksReplicas(host: Pools, pool: string): boolean {
   if (host.settings.pools?.find(({ name }) => name === pool)?.mirror !== undefined) return false;
   return (poolAbilities(host, pool)?.snapshots ?? 'instant') !== 'instant';

@@ -1,4 +1,7 @@
-/** A build may give a mount point another path than its volume serves. The guest must then not start on an empty one. */
+/**
+ * A new build can change the host path behind a guest's mount point. The volume is then reassigned to the new path, so
+ * that the guest does not boot with empty storage.
+ */
 import type { DataPlace } from './data-place.ts';
 import { volumeObstacle } from './data-place-text.ts';
 import { placeTypeOf, serves } from './vm-data.ts';
@@ -6,7 +9,10 @@ import type { VmVolume } from './volume.ts';
 
 type Volume = Pick<VmVolume, 'declared' | 'fsType'>;
 
-/** The place that a build has at the mount point of a volume, instead of the volume's own. `all` are the VM's volumes. */
+/**
+ * Returns the place that replaces a volume's place in a new build: it has the same mount point, and no volume serves it
+ * yet. Undefined if the build still has the volume's own place. `all` are the VM's volumes.
+ */
 export function successorOf(
   volume: Volume,
   all: readonly Volume[],
@@ -23,7 +29,10 @@ export function canServe({ fsType }: Volume, place: DataPlace, places: readonly 
   return fsType === 'share' || fsType === 'none' || fsType === (place.fsType ?? fsType);
 }
 
-/** The place that a volume goes over to, once a host has installed the build with these places. */
+/**
+ * Returns the place that a volume is reassigned to, once a host has installed the build with these places. Undefined if
+ * there is none, or the volume cannot serve it.
+ */
 export function nextPlaceOf(
   volume: Volume,
   all: readonly Volume[],

@@ -1,18 +1,20 @@
 /**
- * Where a VM keeps data, and what follows from that. Every decision to move, fail over, preempt, save or delete a VM
- * asks here. See `docs/internals/decisions/data-places.md`.
+ * Works out where a VM keeps data, and whether that data can follow it to another host. A "place" is a disk image,
+ * share or device that the VM's own Nix code declares. A volume "serves" a place if it provides the storage for it.
+ * Every decision to move, fail over, preempt, save or delete a VM relies on this file. See
+ * `docs/internals/decisions/data-places.md`.
  */
 
 import { isDisposableSpec, type Vm, type VmSpec, vmVolumes } from '../vm/vm.ts';
-import { type DataPlace, isBelow, isInside, UNKNOWN_PLACE } from './data-place.ts';
+import { type DataPlace, isBelow, isInVmDirectory, UNKNOWN_PLACE } from './data-place.ts';
 import type { DeclaredVolume, VmVolume } from './volume.ts';
 
 /** The parts of a VM that say where its data is. */
 export type VmData = Pick<Vm, 'spec' | 'status' | 'dataPlaces' | 'volumes' | 'volumeTransfer'>;
 
 /**
- * What happens to a place when its VM changes hosts. `volume`: it goes along. `host`: only this host has it. `shared`: the
- * user says that other hosts have it too. `none`: it holds no data of the guest.
+ * What happens to a place when its VM changes hosts. `volume`: it moves with the VM. `host`: only this host has it.
+ * `shared`: the user says that other hosts have it too. `none`: it holds no data of the guest.
  */
 export type Keeping = 'volume' | 'host' | 'shared' | 'none';
 
@@ -38,17 +40,20 @@ export function placeTypeOf(fsType: VmVolume['fsType']): 'share' | 'image' {
   return fsType === 'share' ? 'share' : 'image';
 }
 
-/** Whether a volume is the one for a place. */
+/** Whether a volume provides the storage for a place. */
 export function serves({ declared, fsType }: Pick<VmVolume, 'declared' | 'fsType'>, place: DataPlace): boolean {
   return declared?.path === place.path && place.type === placeTypeOf(fsType);
 }
 
-/** The declared volumes that its build lacks, as after a rollback. */
+/** Returns the declared volumes whose places the VM's current build lacks, as after a rollback. */
 export function unusedVolumes(vm: Pick<Vm, 'volumes' | 'dataPlaces'>): VmVolume[] {
   return declaredVolumes(vm).filter((volume) => !vm.dataPlaces?.some((place) => serves(volume, place)));
 }
 
-/** The places of a VM whose build has told at most their number, as builds before command format 8 did. */
+/**
+ * Infers a VM's places from its disk count, which is all that builds before command format 8 reported. Returns
+ * `UNKNOWN_PLACE` if there may be more disks than the spec has volumes.
+ */
 export function countedPlaces({ spec, status }: Pick<Vm, 'spec' | 'status'>): DataPlace[] {
   const managed = spec.source.kind === 'inline' ? spec.source.volumes.length : 0;
   const { disks = hasOwnCode(spec) ? Number.POSITIVE_INFINITY : 0 } = status.evaluated ?? {};
@@ -71,12 +76,12 @@ export function isOnSharedStorage({ sharedStorage = [] }: VmSpec, { type, path, 
 export function keepingOf(vm: VmData, place: DataPlace): Keeping {
   const volume = vmVolumes(vm).find((one) => serves(one, place));
   if (volume !== undefined) return vm.volumeTransfer?.volumes.includes(volume.uid) === true ? 'host' : 'volume';
-  // Another host has nothing of the VM's directory, not even what the guest only reads.
-  if (place.obstacle === 'scratch' || (place.readOnly === true && !isInside(place))) return 'none';
+  // A read-only place inside the VM's directory still counts, because another host has nothing of that directory.
+  if (place.obstacle === 'scratch' || (place.readOnly === true && !isInVmDirectory(place))) return 'none';
   return isOnSharedStorage(vm.spec, place) ? 'shared' : 'host';
 }
 
-/** The places with data that no volume holds, and so no snapshot or backup. */
+/** Returns the places with data that no volume holds, and that snapshots and backups therefore lack. */
 export function unsavedPlaces(vm: VmData): DataPlace[] {
   return placesOf(vm).filter((place) => ['host', 'shared'].includes(keepingOf(vm, place)));
 }
@@ -93,7 +98,10 @@ export function isHostBound(vm: VmData): boolean {
   return bindingPlaces(vm).length > 0;
 }
 
-/** Whether a VM has had a host, so that such places may hold data by now. */
+/**
+ * Whether a VM would leave data behind: it has places that bind it to a host, and has had a host, so they may hold
+ * data.
+ */
 export function leavesDataBehind(vm: Vm): boolean {
   return (vm.home !== undefined || vm.assignment !== null) && bindingPlaces(vm).length > 0;
 }
@@ -111,7 +119,7 @@ export function awaitsTakeOver({ dataPlaces, adoptedAt, assignment, status }: Vm
   return status.currentRunner === undefined && status.evaluated === undefined;
 }
 
-/** Whether n3x may also restart it elsewhere unasked, to make room or to even out the hosts. */
+/** Whether n3x may restart a VM on another host without being asked, to free capacity or to balance the hosts. */
 export function isDisposable(vm: VmData): boolean {
   return isDisposableSpec(vm.spec) && mayLoseData(vm);
 }

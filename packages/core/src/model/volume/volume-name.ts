@@ -3,7 +3,10 @@ import { nameSchema } from '../names.ts';
 /** Maximum length of a derived name, without its number. */
 const STEM_MAX = 24;
 
-/** The name of the volume for a path in a VM's directory: `var` for `var.img`. A number keeps it apart from `taken`. */
+/**
+ * Derives a volume name from a path in a VM's directory: `var` for `var.img`. Appends a number if the name is in
+ * `taken`.
+ */
 export function volumeNameFor(path: string, taken: readonly string[] = []): string {
   const words = path
     .toLowerCase()

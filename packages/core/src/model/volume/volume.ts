@@ -16,7 +16,7 @@ export const DEFAULT_POOL = 'default';
 export const diskFileSystemSchema = z.enum(['ext4', 'xfs', 'btrfs', 'ext2', 'ext3', 'vfat', 'none']);
 /**
  * File systems that a volume may have. `share` is an ext4 that the host mounts and shares. A volume never changes its
- * value, and no spec can ask for this one. So no guest writes the blocks that a host's kernel reads.
+ * file system, and no spec can ask for `share`. So a guest never writes blocks that the host's kernel then reads.
  */
 export const fileSystemSchema = since(8, 'refuse', z.enum([...diskFileSystemSchema.options, 'share']), ['share']);
 export type FileSystem = z.infer<typeof fileSystemSchema>;
@@ -73,12 +73,15 @@ export const volumePlaceSchema = z.strictObject({
 /** Where the data of a volume is. */
 export type VolumePlace = z.infer<typeof volumePlaceSchema>;
 
-/** A move of a volume to another pool of its host, which reserves room there. */
+/** A move of a volume to another pool of its host, which reserves space there. */
 export const poolMoveSchema = z.strictObject({
   /** Raft index at which its present copy began. */
   index: z.int().min(1),
   pool: nameSchema,
-  /** `copy`: the old image is the volume. `switch`: either may be, and only the host can tell. */
+  /**
+   * `copy`: the old image still holds the volume. `switch`: the old or the new image may hold it, and only the host
+   * knows which.
+   */
   step: z.enum(['copy', 'switch']),
   /** As last reported. */
   copiedBytes: z.int().min(0).optional(),
@@ -171,7 +174,7 @@ export const TRANSFERRING = 'TransferringData';
 export const volumeMoveSchema = z.strictObject({
   /** Raft index at which the move began. Identifies it among all moves of the volume. */
   index: z.int().min(1),
-  /** The host that reserves room for it. */
+  /** The host that reserves space for it. */
   targetId: z.int().min(1),
   /** Wall clock of the start, for display. */
   sinceMs: z.number(),
@@ -199,7 +202,7 @@ export const storedVolumeSchema = z.strictObject({
   moving: volumeMoveSchema.optional(),
   /** Why its last move failed. Cleared when it moves again. */
   moveFailure: moveFailureSchema.optional(),
-  /** The line of the empty volume that `vm recreate-volumes` has put in its place. */
+  /** The line (see {@link lineOf}) of the empty volume that `vm recreate-volumes` has put in its place. */
   recreatedAs: volumeUidSchema.optional(),
   /** Set when a failover or a restore replaced it with older data. It has what was written after that. */
   replaced: z
@@ -250,7 +253,7 @@ export function fileSystemLabel(name: string, fsType: FileSystem): string | unde
 /** Smallest size in MiB that mkfs.xfs (since xfsprogs 5.19) and mkfs.btrfs accept. */
 const SMALLEST_MIB: Partial<Record<FileSystem, number>> = { xfs: 300, btrfs: 109 };
 
-/** Why a new volume cannot get its file system; undefined when it can. */
+/** Returns an error message if a new volume is too small for its file system. */
 export function tooSmall({
   name,
   sizeMib,
@@ -267,7 +270,7 @@ export function renamed<T extends VmVolume>(volume: T, name: string): T {
   return next;
 }
 
-/** The fields of a volume for another one that takes its place. That has no part in a move to another pool. */
+/** Returns a volume's fields without its move to another pool, which a replacement volume must not inherit. */
 export function withoutPoolMove<T extends VmVolume>({ poolMove: _m, poolMoveFailure: _f, ...rest }: T) {
   return rest;
 }
@@ -290,7 +293,10 @@ export function madeAt(uid: string): number {
   return Number(uid.slice(1, uid.indexOf('-')));
 }
 
-/** MiB of data in a volume, as last reported or as its restore expects. Without a figure, it counts as full. */
+/**
+ * Returns the MiB of data in a volume, as last reported or as its restore expects. If neither is known, the volume
+ * counts as full.
+ */
 export function usedMib({ usedBytes, sizeMib, origin }: Pick<VmVolume, 'usedBytes' | 'sizeMib' | 'origin'>): number {
   const expected = origin?.type === 'outside' ? origin.dataMib : undefined;
   return Math.min(sizeMib, expected ?? Math.ceil((usedBytes ?? Number.POSITIVE_INFINITY) / 1_048_576));

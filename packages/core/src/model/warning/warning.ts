@@ -122,7 +122,7 @@ export const warningSchema = z.strictObject({
   message: z.string(),
   /** When it began, in ms since 1970, if the cluster records that. */
   sinceMs: z.number().optional(),
-  /** Set if it stands for this many warnings that are not named. */
+  /** Set if this warning summarises that many others, which are not listed. */
   count: z.int().min(1).optional(),
 });
 export type Warning = z.infer<typeof warningSchema>;

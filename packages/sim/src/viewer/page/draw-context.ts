@@ -1,5 +1,8 @@
-/** Draws everything around the hosts: time, faults, clients, VMs, and the violation. */
-import { FONT, fitText, nameText, type Scene, SMALL_FONT } from './scene.ts';
+/**
+ * Draws the parts of the timeline that surround the hosts' lanes: the time axis, faults, clients, VMs, and the
+ * violation.
+ */
+import { drawRowLabel, FONT, fitText, type Scene, SMALL_FONT } from './scene.ts';
 import { lengthText, timeText } from './texts.ts';
 
 /** Possible distances between two time marks, in microseconds. */
@@ -9,7 +12,7 @@ const STEPS = [1, 2, 5]
 /** Minimum distance between two marks, in pixels. */
 const MARK_GAP = 90;
 
-/** The visible badges of the violation, each with its place and time. */
+/** Returns the visible badges (labels on the time axis) for the violation, each with its position and time. */
 function badgesOf({ context, model, view }: Scene): { text: string; at: number; left: number; width: number }[] {
   const { verdict } = model.recording;
   if (verdict === undefined) return [];
@@ -73,7 +76,7 @@ export function drawFaults(scene: Scene): void {
   const { context, model, view, layout, palette } = scene;
   const { top, row, count } = layout.faults;
   if (count === 0) return;
-  nameText(scene, 'faults', top + row / 2);
+  drawRowLabel(scene, 'faults', top + row / 2);
   context.font = SMALL_FONT;
   context.textBaseline = 'middle';
   const ends = Array.from({ length: count }, () => view.left);
@@ -111,7 +114,7 @@ export function drawClients(scene: Scene): void {
   const { context, model, view, layout, palette } = scene;
   const { top, row, count, height } = layout.clients;
   if (count === 0) return;
-  nameText(scene, 'clients', top + height / 2);
+  drawRowLabel(scene, 'clients', top + height / 2);
   for (const { from, until, client, outcome } of model.operations) {
     if (until < view.from || from > view.until) continue;
     const line = model.clients.indexOf(client) % count;
@@ -127,7 +130,7 @@ export function drawVms(scene: Scene): void {
   const { context, model, view, layout, palette } = scene;
   const { top, row, count, height } = layout.vms;
   if (count === 0) return;
-  nameText(scene, 'VMs', top + height / 2);
+  drawRowLabel(scene, 'VMs', top + height / 2);
   for (const { from, until, host, name } of model.vms) {
     if (until < view.from || from > view.until) continue;
     const line = model.vmNames.indexOf(name) % count;
@@ -177,8 +180,8 @@ export function drawPointer({ context, view, layout, palette }: Scene, x: number
   context.fillText(text, left + 5, 25);
 }
 
-/** The selected part. */
-export function drawChosen({ context, layout, palette, view }: Scene, from: number, until: number): void {
+/** Highlights the selected range between two x coordinates, and prints its duration. */
+export function drawSelection({ context, layout, palette, view }: Scene, from: number, until: number): void {
   const left = Math.min(from, until);
   const right = Math.max(from, until);
   context.fillStyle = palette.accent;
@@ -193,7 +196,7 @@ export function drawChosen({ context, layout, palette, view }: Scene, from: numb
 export function drawOverview(scene: Scene, height: number): void {
   const { context, model, view, layout, palette } = scene;
   const scale = (us: number): number => layout.left + (us / view.endUs) * layout.width;
-  nameText(scene, 'whole run', height / 2);
+  drawRowLabel(scene, 'whole run', height / 2);
   const columns = Math.max(1, Math.floor(layout.width / 2));
   const counts = new Float64Array(columns);
   const { density } = model.tables;

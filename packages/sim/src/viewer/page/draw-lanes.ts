@@ -1,18 +1,21 @@
-/** Draws the hosts: their roles, and their message counts when there are too many arrows. */
+/**
+ * Draws one horizontal lane per host. A lane holds a band (a bar coloured by the host's role over time), and message
+ * counts when there are too many arrows.
+ */
 import { KINDS } from './palette.ts';
 import { ROLES } from './recording.ts';
 import { DensityColumns, type RoleSpan } from './run-model.ts';
-import { FONT, fitText, nameText, type Scene, SMALL_FONT } from './scene.ts';
+import { drawRowLabel, FONT, fitText, type Scene, SMALL_FONT } from './scene.ts';
 import { lowerBound } from './search.ts';
 
 const ROLE_DOWN = ROLES.indexOf('down');
 /** Width of a column of counts, in pixels. */
 const COLUMN_WIDTH = 3;
-/** Maximum number of visible writes with marks. */
+/** Maximum number of disk writes in view. With more, no writes are drawn. */
 const WRITES_MAX = 1_500;
 
 /** The background of the hosts' lanes. */
-export function drawGround({ context, model, layout, palette }: Scene): void {
+export function drawLaneBackground({ context, model, layout, palette }: Scene): void {
   context.fillStyle = palette.lane;
   model.recording.hosts.forEach((_, host) => {
     const lane = layout.hosts[host];
@@ -26,7 +29,7 @@ export function drawBands(scene: Scene): void {
   model.recording.hosts.forEach((name, host) => {
     const lane = layout.hosts[host];
     if (lane === undefined) return;
-    nameText(scene, name, lane.band.top + lane.band.height / 2);
+    drawRowLabel(scene, name, lane.band.top + lane.band.height / 2);
     for (const span of model.roles[host] ?? []) {
       if (span.until < view.from || span.from > view.until) continue;
       drawRole(scene, span, lane.band.top, lane.band.height);
@@ -115,17 +118,17 @@ export function drawDensity(scene: Scene): void {
   const count = Math.max(1, Math.floor(layout.width / COLUMN_WIDTH));
   const density = new DensityColumns(model, view.from, view.until, count, isShown);
   if (density.max === 0) return;
-  density.counts.forEach((mine, host) => {
+  density.counts.forEach((hostCounts, host) => {
     const lane = layout.hosts[host];
     if (lane === undefined) return;
     const floor = lane.top + lane.height - 4;
-    const room = floor - (lane.band.top + lane.band.height + 6);
+    const maxHeight = floor - (lane.band.top + lane.band.height + 6);
     for (let column = 0; column < count; column++) {
       let y = floor;
       KINDS.forEach((kind, at) => {
-        const value = mine[column * KINDS.length + at] ?? 0;
+        const value = hostCounts[column * KINDS.length + at] ?? 0;
         if (value === 0) return;
-        const height = (value / density.max) * room;
+        const height = (value / density.max) * maxHeight;
         context.fillStyle = palette.kinds[kind];
         context.fillRect(view.left + column * COLUMN_WIDTH, y - height, COLUMN_WIDTH - 0.5, height);
         y -= height;
@@ -147,7 +150,7 @@ export function drawDensity(scene: Scene): void {
 export function drawLeaders(scene: Scene): void {
   const { context, model, view, layout, palette } = scene;
   const { top, height } = layout.leader;
-  nameText(scene, 'leader', top + height / 2);
+  drawRowLabel(scene, 'leader', top + height / 2);
   const lane = { from: Math.max(view.left, view.x(0)), until: Math.min(view.right, view.x(model.recording.endUs)) };
   hatch(context, lane.from, top, lane.until - lane.from, height, palette.violation);
   for (const { from, until, host, term } of model.leaders) {

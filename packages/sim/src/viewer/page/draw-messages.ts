@@ -33,7 +33,7 @@ export function messagesInView({ model, view, isShown }: Scene): number[] | unde
   return rows;
 }
 
-/** Position of a message's arrow: from the edge of one band to the facing edge of the other. */
+/** Returns the position of a message's arrow, which runs between the facing edges of the two hosts' role bars. */
 export function arrowOf({ model, view, layout }: Scene, row: number): Arrow | undefined {
   const { sent, from, to, fate } = model.tables.messages;
   const a = layout.hosts[from[row] ?? 0]?.band;
@@ -118,7 +118,7 @@ function drawTexts(scene: Scene, arrows: readonly Arrow[]): void {
       const isFree = taken.every(
         (other) => other.right < box.left || other.left > box.right || other.bottom < box.top || other.top > box.bottom,
       );
-      if (!isFree || box.left < view.left || box.right > view.right || lies(scene, y)) continue;
+      if (!isFree || box.left < view.left || box.right > view.right || overlapsBand(scene, y)) continue;
       taken.push(box);
       context.fillStyle = palette.back;
       context.globalAlpha = 0.85;
@@ -131,7 +131,7 @@ function drawTexts(scene: Scene, arrows: readonly Arrow[]): void {
   }
 }
 
-/** Whether a text at this height would lie on a band. */
-function lies({ layout }: Scene, y: number): boolean {
+/** Whether a label at this height would overlap a host's role bar. */
+function overlapsBand({ layout }: Scene, y: number): boolean {
   return layout.hosts.some(({ band }) => y > band.top - 12 && y < band.top + band.height + 9);
 }

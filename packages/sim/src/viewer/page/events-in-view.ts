@@ -13,15 +13,16 @@ export interface EventLine {
 const EACH_MAX = 400;
 
 /**
- * The events between two times, and whether there were more than `most`, or than `eachMax` of one kind. `rows` are the
- * visible messages, if they are few.
+ * Lists the events between two times. `more` tells whether lines were omitted, because of the total limit or of
+ * `eachMax` for one kind. `rows` are the visible messages. If they are undefined, messages and disk writes are left
+ * out.
  */
 export function eventsBetween(
   model: RunModel,
   from: number,
   until: number,
   rows: readonly number[] | undefined,
-  most: number,
+  maxLines: number,
   eachMax = EACH_MAX,
 ): { readonly lines: readonly EventLine[]; readonly more: boolean } {
   const lines: EventLine[] = [];
@@ -70,5 +71,5 @@ export function eventsBetween(
     );
   }
   lines.sort((a, b) => a.at - b.at);
-  return { lines: lines.slice(0, most), more: skipped || lines.length > most };
+  return { lines: lines.slice(0, maxLines), more: skipped || lines.length > maxLines };
 }

@@ -3,7 +3,7 @@ import { type EventLine, eventsBetween } from './events-in-view.ts';
 import type { RunModel } from './run-model.ts';
 import { countText } from './texts.ts';
 
-/** Steps through all events with a text, ignoring case. */
+/** Steps through the events that contain a search string, ignoring case. */
 export class Finder {
   readonly #model: RunModel;
   /** All events. Computed at the first search. */

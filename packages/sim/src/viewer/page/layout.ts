@@ -1,4 +1,4 @@
-/** The vertical layout of the picture. */
+/** Computes the vertical layout of the viewer's timeline. All sizes are in pixels. */
 import type { RunModel } from './run-model.ts';
 import { pack } from './search.ts';
 
@@ -25,6 +25,7 @@ export interface Layout {
   /** The row of every fault. Faults beyond the last row are not drawn. */
   readonly faultRows: readonly number[];
   readonly leader: Area;
+  /** One lane per host. Its `band` is the bar that shows the host's role. */
   readonly hosts: readonly (Area & { readonly band: Area })[];
   readonly clients: Rows;
   readonly vms: Rows;
@@ -51,7 +52,7 @@ function rows(top: number, count: number): Rows {
 }
 
 /** Computes the layout for a width and a minimum height. */
-export function layOut(model: RunModel, width: number, least: number): Layout {
+export function layOut(model: RunModel, width: number, minHeight: number): Layout {
   // A fault is at least as wide as a mark, so close faults need different rows.
   const faultRows = pack(model.faults, model.recording.endUs / 400);
   const faultCount = Math.min(FAULT_ROWS_MAX, Math.max(0, ...faultRows.slice(0, 100_000)) + 1);
@@ -64,10 +65,10 @@ export function layOut(model: RunModel, width: number, least: number): Layout {
   const below = [clients, vms].reduce((sum, { height }) => sum + (height > 0 ? height + 2 * GAP : 0), 2 * GAP);
   const top = leader.top + leader.height + GAP;
   const count = Math.max(1, model.recording.hosts.length);
-  const lane = Math.max(LANE_MIN, Math.floor((least - top - below) / count));
+  const lane = Math.max(LANE_MIN, Math.floor((minHeight - top - below) / count));
   const hosts = model.recording.hosts.map((_, host) => {
-    const mine = { top: top + host * lane, height: lane };
-    return { ...mine, band: { top: mine.top + 10, height: BAND } };
+    const area = { top: top + host * lane, height: lane };
+    return { ...area, band: { top: area.top + 10, height: BAND } };
   });
   const clientsTop = top + count * lane + GAP;
   const vmsTop = clientsTop + clients.height + (clients.height > 0 ? 2 * GAP : 0);
@@ -81,6 +82,6 @@ export function layOut(model: RunModel, width: number, least: number): Layout {
     hosts,
     clients: { ...clients, top: clientsTop },
     vms: { ...vms, top: vmsTop },
-    height: Math.max(least, vmsTop + vms.height + GAP),
+    height: Math.max(minHeight, vmsTop + vms.height + GAP),
   };
 }

@@ -1,15 +1,18 @@
-/** The page: reads its run, draws it, and handles keys and the pointer. */
+/**
+ * The entry point of the viewer's HTML page. It reads the embedded run, draws it, and handles the keyboard and the
+ * pointer.
+ */
 import {
   drawAxis,
-  drawChosen,
   drawClients,
   drawFaults,
   drawOverview,
   drawPointer,
+  drawSelection,
   drawViolation,
   drawVms,
 } from './draw-context.ts';
-import { drawBands, drawDensity, drawGround, drawLeaders, drawWrites } from './draw-lanes.ts';
+import { drawBands, drawDensity, drawLaneBackground, drawLeaders, drawWrites } from './draw-lanes.ts';
 import { drawArrows, messagesInView } from './draw-messages.ts';
 import { Finder } from './find.ts';
 import { layOut } from './layout.ts';
@@ -26,7 +29,7 @@ const AROUND_US = 400_000;
 /** Delay in ms before the side panel follows the view. */
 const SIDE_MS = 120;
 
-/** The bytes of the run in this page. */
+/** Decodes and decompresses the run that is embedded in this page. */
 async function readData(): Promise<Uint8Array> {
   const packed = atob((byId('data').textContent ?? '').trim());
   const bytes = Uint8Array.from(packed, (character) => character.charCodeAt(0));
@@ -52,8 +55,10 @@ class Page {
   readonly #shown: Set<number>;
   #isDark: boolean;
   #scene: Scene | undefined;
+  /** The rows of the messages that are drawn as arrows. Undefined when there are too many. */
   #rows: readonly number[] | undefined;
   #pointer: { readonly x: number; readonly y: number } | undefined;
+  /** The drag in progress. `chooses` is true when it selects a range to zoom into, and false when it pans. */
   #drag: { readonly x: number; readonly from: number; readonly until: number; readonly chooses: boolean } | undefined;
   #moved = false;
   #pinned: Picked | undefined;
@@ -84,8 +89,8 @@ class Page {
   }
 
   /**
-   * Applies the address: `#from-until` in seconds, `dark` or `light`, as in `#t=3.5-4&dark`. So a place in the run can
-   * be shared.
+   * Applies the URL's fragment, so that a place in the run can be shared. It can hold `t=from-until` in seconds,
+   * `dark`, `light` and `violation`, as in `#t=3.5-4&dark`.
    */
   #applyHash(): void {
     for (const part of location.hash.slice(1).split('&')) {
@@ -115,7 +120,8 @@ class Page {
     });
   }
 
-  #fitted(of: { canvas: HTMLCanvasElement; context: CanvasRenderingContext2D }): { width: number; height: number } {
+  /** Matches a canvas's resolution to its size on the screen. Returns that size in CSS pixels. */
+  #fitCanvas(of: { canvas: HTMLCanvasElement; context: CanvasRenderingContext2D }): { width: number; height: number } {
     const { width, height } = of.canvas.getBoundingClientRect();
     const ratio = devicePixelRatio;
     const wide = Math.round(width * ratio);
@@ -131,10 +137,10 @@ class Page {
   #draw(): void {
     const { canvas } = this.#lanes;
     const stage = canvas.parentElement;
-    const room = (stage?.clientHeight ?? 600) - this.#overview.canvas.clientHeight - 1;
-    const layout = layOut(this.#model, canvas.clientWidth, room);
-    canvas.style.flex = layout.height > room ? `0 0 ${layout.height}px` : '1';
-    const { width, height } = this.#fitted(this.#lanes);
+    const availableHeight = (stage?.clientHeight ?? 600) - this.#overview.canvas.clientHeight - 1;
+    const layout = layOut(this.#model, canvas.clientWidth, availableHeight);
+    canvas.style.flex = layout.height > availableHeight ? `0 0 ${layout.height}px` : '1';
+    const { width, height } = this.#fitCanvas(this.#lanes);
     this.#view.left = layout.left;
     this.#view.right = layout.left + layout.width;
     const palette = this.#isDark ? DARK : LIGHT;
@@ -149,7 +155,7 @@ class Page {
     drawAxis(scene);
     drawFaults(scene);
     drawLeaders(scene);
-    drawGround(scene);
+    drawLaneBackground(scene);
     if (this.#rows === undefined) drawDensity(scene);
     else drawArrows(scene, this.#rows);
     drawBands(scene);
@@ -157,7 +163,8 @@ class Page {
     drawClients(scene);
     drawVms(scene);
     drawViolation(scene);
-    if (this.#drag?.chooses === true && this.#pointer !== undefined) drawChosen(scene, this.#drag.x, this.#pointer.x);
+    if (this.#drag?.chooses === true && this.#pointer !== undefined)
+      drawSelection(scene, this.#drag.x, this.#pointer.x);
     else if (this.#pointer !== undefined) drawPointer(scene, this.#pointer.x);
     else if (this.#finder.current !== undefined) drawPointer(scene, this.#view.x(this.#finder.current.at));
     this.#drawOverview(scene);
@@ -167,7 +174,7 @@ class Page {
   }
 
   #drawOverview(scene: Scene): void {
-    const { width, height } = this.#fitted(this.#overview);
+    const { width, height } = this.#fitCanvas(this.#overview);
     const { context } = this.#overview;
     context.fillStyle = scene.palette.back;
     context.fillRect(0, 0, width, height);
@@ -245,6 +252,7 @@ class Page {
     this.plan();
   }
 
+  /** Runs the action of a key. Returns whether the key has one. */
   #key(key: string): boolean {
     const actions: Readonly<Record<string, () => void>> = {
       ArrowLeft: () => this.#view.pan(-0.2),

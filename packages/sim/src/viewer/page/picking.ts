@@ -19,7 +19,7 @@ export function pick(scene: Scene, x: number, y: number, rows: readonly number[]
   const { model, view, layout } = scene;
   if (x < view.left || x > view.right) return undefined;
   const at = view.time(x);
-  // Half a pixel of time, so that thinner objects can be hit too.
+  // The time that 2.5 pixels cover, so that thin objects can be hit too.
   const slack = (view.span / layout.width) * 2.5;
   const covers = ({ from, until }: { from: number; until: number }): boolean =>
     from - slack <= at && at <= until + slack;

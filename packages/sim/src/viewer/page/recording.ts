@@ -1,11 +1,14 @@
 /**
- * The run in the page, and its decoder. Tables are columns of whole numbers. Each value is stored as the difference
- * from the previous row, which is usually small and compresses well.
+ * Defines the format of the run that is embedded in the viewer's page, and decodes it. Tables are columns of whole
+ * numbers. Each value is stored as the difference from the previous row, which is usually small and compresses well.
  */
 
 /** Columns by name, all of the same length. Times are in microseconds of virtual time. */
 export interface Tables {
-  /** Messages in sending order. `flight` is the transit time. */
+  /**
+   * Messages in sending order. `flight` is the transit time. The meaning of `a` and `b` depends on the message type:
+   * see `contentOf` in `recorder.ts`.
+   */
   readonly messages: Columns<'sent' | 'flight' | 'from' | 'to' | 'type' | 'fate' | 'term' | 'index' | 'a' | 'b'>;
   /** Number of messages that a host sent in a time slice, by type. */
   readonly density: Columns<'slice' | 'from' | 'type' | 'count'>;

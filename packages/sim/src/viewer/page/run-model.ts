@@ -53,7 +53,7 @@ export class RunModel {
   readonly kinds: readonly MessageKind[];
   /** Number of messages by type. */
   readonly typeCounts: readonly number[];
-  /** Maximum number of messages in one slice of one host. */
+  /** The longest transit time of any message, in microseconds. */
   readonly #longestUs: number;
   readonly #appliesOf: readonly { readonly at: readonly number[]; readonly index: readonly number[] }[];
 
@@ -118,8 +118,8 @@ export class RunModel {
   /** When a message arrived or was lost, or where its line ends. */
   arrival(row: number): number {
     const { sent, flight, fate } = this.tables.messages;
-    const way = flight[row] ?? 0;
-    return (sent[row] ?? 0) + (fate[row] === UNDERWAY ? Math.min(way, STUB_US) : way);
+    const transitUs = flight[row] ?? 0;
+    return (sent[row] ?? 0) + (fate[row] === UNDERWAY ? Math.min(transitUs, STUB_US) : transitUs);
   }
 
   /** The role of a host at a time. */

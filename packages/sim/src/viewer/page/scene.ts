@@ -13,7 +13,7 @@ export interface Scene {
   readonly palette: Palette;
   /** Whether messages of a type are visible. */
   readonly isShown: (type: number) => boolean;
-  /** The pinned message, or the one under the pointer. */
+  /** The row of the message that the user has pinned with a click. */
   readonly marked: number | undefined;
 }
 
@@ -23,7 +23,7 @@ export const FONT = '12px system-ui, "Segoe UI", "DejaVu Sans", sans-serif';
 export const SMALL_FONT = '10.5px system-ui, "Segoe UI", "DejaVu Sans", sans-serif';
 const ELLIPSIS = '…';
 
-/** Draws as much of a text as fits into a width. Draws nothing if that is hardly a letter. */
+/** Draws a text, shortened with an ellipsis to fit a width. Draws nothing if hardly a letter fits. */
 export function fitText(context: CanvasRenderingContext2D, text: string, x: number, y: number, width: number): void {
   if (width < 9) return;
   if (context.measureText(text).width <= width) {
@@ -40,8 +40,8 @@ export function fitText(context: CanvasRenderingContext2D, text: string, x: numb
   if (low >= 2) context.fillText(text.slice(0, low) + ELLIPSIS, x, y);
 }
 
-/** A name to the left of its row. */
-export function nameText({ context, layout, palette }: Scene, text: string, y: number): void {
+/** Draws a row's label to the left of the timeline. */
+export function drawRowLabel({ context, layout, palette }: Scene, text: string, y: number): void {
   context.font = FONT;
   context.fillStyle = palette.faint;
   context.textAlign = 'right';

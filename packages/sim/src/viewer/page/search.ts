@@ -1,4 +1,4 @@
-/** Searches in sorted lists. */
+/** Provides a binary search in sorted lists, and packs time spans into rows. */
 
 /** Number of `values` below `limit`, which is also its insertion point. */
 export function lowerBound(values: readonly number[], limit: number): number {

@@ -29,9 +29,12 @@ function swatch(colour: string): HTMLElement {
   return made;
 }
 
-/** Names and facts that never change. */
+/**
+ * Fills in the parts that never change: the title, the verdict, the facts about the run, and the explanation of a
+ * violation.
+ */
 export function showFacts({ recording }: RunModel): void {
-  // The rule has its own mark next to the title.
+  // The violated rule is shown in a badge next to the title, so remove it here.
   byId('title').textContent = recording.title.replace(/, violated .*/, '');
   const { verdict } = recording;
   const badge = byId('verdict');

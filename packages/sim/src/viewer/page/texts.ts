@@ -1,4 +1,4 @@
-/** Texts for the objects on the page. */
+/** Formats times, counts and the tooltips of the viewer's page. */
 import { FATES, OUTCOMES, ROLES } from './recording.ts';
 import type { FaultSpan, OperationSpan, RoleSpan, RunModel, VmSpan } from './run-model.ts';
 
@@ -63,11 +63,11 @@ export function messageText(model: RunModel, row: number): string {
   const { messages } = model.tables;
   const { hosts } = model.recording;
   const fate = FATES[messages.fate[row] ?? 0] ?? 'delivered';
-  const way = `${hosts[messages.from[row] ?? 0]} → ${hosts[messages.to[row] ?? 0]}`;
+  const route = `${hosts[messages.from[row] ?? 0]} → ${hosts[messages.to[row] ?? 0]}`;
   const flight = lengthText(messages.flight[row] ?? 0);
-  const told = { delivered: `arrives after ${flight}`, doubled: `a duplicate, arrives after ${flight}` };
-  const became = fate === 'delivered' || fate === 'doubled' ? told[fate] : fate;
-  return `${way}: ${messageContent(model, row)}\nsent ${timeText(messages.sent[row] ?? 0)}, ${became}`;
+  const arrivalTexts = { delivered: `arrives after ${flight}`, doubled: `a duplicate, arrives after ${flight}` };
+  const fateText = fate === 'delivered' || fate === 'doubled' ? arrivalTexts[fate] : fate;
+  return `${route}: ${messageContent(model, row)}\nsent ${timeText(messages.sent[row] ?? 0)}, ${fateText}`;
 }
 
 /** A host at a moment. */

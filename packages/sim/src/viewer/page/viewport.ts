@@ -6,7 +6,7 @@ const SHORTEST_US = 200;
 /** The visible part. Times are in microseconds, positions in CSS pixels. */
 export class Viewport {
   readonly endUs: number;
-  /** Start and end of the time axis. */
+  /** The x coordinates of the start and the end of the time axis. */
   left = 0;
   right = 1;
   #from: number;

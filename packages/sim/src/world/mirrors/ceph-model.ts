@@ -1,8 +1,8 @@
-/** A model of images in Ceph: every client that is not shut out can write. */
+/** A model of images in Ceph. Every client can write unless it is shut out, which Ceph calls blocklisted. */
 import type { MirrorAction, ObservedMirror } from '@n3x/core/ports/mirrors';
 import type { EngineModel, Surroundings } from './engine.ts';
 
-/** The stamp in a host's pool, and its client while the image is mapped. */
+/** What a host's pool records about an image, and the host's Ceph client while the image is mapped. */
 interface Mapping {
   readonly hostId: number;
   readonly name: string;
@@ -29,6 +29,7 @@ export class CephModel implements EngineModel {
     return this.#mappings.find((one) => one.hostId === hostId && one.name === name);
   }
 
+  /** Whether the mapping has a client that is not shut out and can reach Ceph. */
   #isServed({ hostId, client }: Mapping): boolean {
     return client !== undefined && !this.#shutOut.has(client) && this.#around.reaches(hostId);
   }
@@ -78,7 +79,7 @@ export class CephModel implements EngineModel {
     return 'done';
   }
 
-  /** Ceph deletes no image that a client watches. */
+  /** Deletes the image, unless a client still watches it. Ceph refuses that. */
   #remove(name: string): 'done' | 'failed' {
     if (this.#images.has(name) && this.#mappings.some((one) => one.name === name && this.#isServed(one)))
       return 'failed';

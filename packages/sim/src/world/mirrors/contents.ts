@@ -1,32 +1,35 @@
 /**
- * The first content of mirrors, and their data as snapshots read it. An attempt is a few writes with negative numbers. So
- * the engines mirror it like the writes of a guest, and any fault may leave a part of it.
+ * Simulates how mirrors are filled with their initial content, and how snapshots read their data. One attempt to fill a
+ * mirror is a few writes with negative numbers. The engines therefore mirror it like the writes of a guest, and any
+ * fault may leave only a part of it. A stamp is a host's record that a mirror is completely filled.
  */
 import type { MirrorEngine } from '@n3x/core/model/mirror/mirror';
 import type { MirrorAction, MirrorSource, ObservedMirror, OpenMirror } from '@n3x/core/ports/mirrors';
 import { TORN } from '../pool-disk.ts';
 import type { EngineModel } from './engine.ts';
 
-/** Writes of one attempt. */
+/** Number of writes in one attempt. */
 const PIECES = 6;
 
-/** Each yield takes some time. The result says whether all of it is written. */
+/**
+ * An attempt in progress. Each yield takes some simulated time. The return value says whether everything was written.
+ */
 export type Filling = Generator<void, boolean>;
 
 /** The data on the mirrors of one machine, for its other drivers. */
 export interface MirrorData {
-  /** Writes the content of a job, unless the mirror has its content. It counts only after `finish`. */
+  /** Fills the mirror with `content`, unless it is already filled. The content counts only after `finish`. */
   write(name: string, content: number): Filling;
   finish(name: string): void;
-  /** Undefined unless the mirror is open for that epoch. */
+  /** Returns the mirror's content, or undefined unless the mirror is open for that epoch. */
   read(mirror: OpenMirror): number | undefined;
 }
 
-/** What the contents need of a run that has images or snapshots. */
+/** The hooks of a run that has images or snapshots. */
 export interface ContentScene {
-  /** Undefined unless the machine has all of it. */
+  /** Returns the content of an image or snapshot, or undefined unless the machine has all of it. */
   source(hostId: number, from: MirrorSource): number | undefined;
-  /** A write of an attempt has reached a disk. */
+  /** Called when a write of an attempt has reached a disk. */
   written(hostId: number, name: string): void;
 }
 
@@ -35,7 +38,7 @@ export class MirrorContents {
   readonly #engines: () => Readonly<Record<MirrorEngine, EngineModel>>;
   /** The content of each attempt. */
   readonly #attempts: number[] = [];
-  /** The names of the mirrors that a host has stamped as whole, by its id. */
+  /** The names of the mirrors that each host has stamped as completely filled, by host id. */
   readonly #stamps = new Map<number, Set<string>>();
   readonly #formats = new WeakMap<MirrorAction, Filling>();
   readonly #acknowledged = new Map<string, number>();
@@ -44,14 +47,17 @@ export class MirrorContents {
     this.#engines = engines;
   }
 
-  /** Adds the stamps to all that the engines find on a machine. A stamp goes with the directory of its mirror. */
+  /**
+   * Returns the mirrors that the engines found on a machine, with `isFormatted` set for the stamped ones. Forgets the
+   * stamps of mirrors that are gone, since a stamp is deleted with its mirror's directory.
+   */
   stamped(hostId: number, found: readonly ObservedMirror[]): ObservedMirror[] {
     const stamps = this.#stamps.get(hostId);
     for (const name of stamps ?? []) if (!found.some((one) => one.name === name)) stamps?.delete(name);
     return found.map((one) => (stamps?.has(one.name) ? { ...one, isFormatted: true } : one));
   }
 
-  /** One step of a `format` from an image or a snapshot. */
+  /** Performs one step of a `format` from an image or a snapshot. */
   format(hostId: number, action: MirrorAction, from: MirrorSource): 'done' | 'failed' | 'waits' {
     const { name } = action.mirror;
     const content = this.scene?.source(hostId, from);
@@ -63,7 +69,10 @@ export class MirrorContents {
     return step.done !== true ? 'waits' : step.value ? 'done' : 'failed';
   }
 
-  /** `sync` ends the writes of a killed guest. */
+  /**
+   * Returns access to the mirrors' data on one machine. A read calls `sync`, which completes the writes of a killed
+   * guest.
+   */
   on(hostId: number, sync: (name: string) => void): MirrorData {
     return {
       write: (name, content) => this.#write(hostId, name, content, 0),
@@ -79,21 +88,24 @@ export class MirrorContents {
     };
   }
 
-  /** The content below the writes of guests, as a machine finds it. */
+  /** Returns the mirror's initial content, below the writes of guests, as a machine finds it. */
   first(hostId: number, name: string): number {
     return this.#firstIn(this.#find(hostId, name)?.engine.data(hostId, name) ?? new Set());
   }
 
-  /** A guest has seen this write acknowledged. */
+  /** Records that a guest has seen this write acknowledged. */
   acknowledge(name: string, id: number): void {
     this.#acknowledged.set(name, id);
   }
 
-  /** The number of the last such write, or 0. */
+  /** Returns the number of the last acknowledged write, or 0. */
   acknowledged(name: string): number {
     return this.#acknowledged.get(name) ?? 0;
   }
 
+  /**
+   * Returns the content of the last attempt in `data`: 0 without an attempt, and `TORN` if that attempt is incomplete.
+   */
   #firstIn(data: ReadonlySet<number>): number {
     const last = -Math.min(0, ...data);
     if (last === 0) return 0;

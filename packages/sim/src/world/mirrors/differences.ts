@@ -1,4 +1,4 @@
-/** The blocks in which two images of DRBD differ without its knowledge, as after a fault of a disk. */
+/** Tracks the blocks in which two DRBD images differ without DRBD knowing it, as after a disk fault. */
 
 /** One such block. */
 export interface Difference {
@@ -11,7 +11,7 @@ export interface Difference {
 export class Differences<Image extends object> {
   readonly #all = new WeakMap<Image, WeakMap<Image, Difference[]>>();
 
-  /** The list of one pair, in either order. */
+  /** Returns the mutable list of differences between two images, given in either order. */
   between(a: Image, b: Image): Difference[] {
     const known = this.#all.get(a)?.get(b) ?? this.#all.get(b)?.get(a);
     if (known !== undefined) return known;
@@ -20,12 +20,12 @@ export class Differences<Image extends object> {
     return list;
   }
 
-  /** A comparison has read both images from `fromMib` to before `toMib`. */
+  /** Marks the differences that a comparison finds between `fromMib` and `toMib` (exclusive). */
   mark(a: Image, b: Image, { fromMib, toMib = Infinity }: { readonly fromMib: number; readonly toMib?: number }): void {
     for (const one of this.between(a, b)) one.isMarked ||= one.mib >= fromMib && one.mib < toMib;
   }
 
-  /** A resynchronisation has ended. */
+  /** Removes the marked differences, because a resynchronisation has copied them. */
   copy(a: Image, b: Image): void {
     const list = this.between(a, b);
     list.splice(0, list.length, ...list.filter(({ isMarked }) => !isMarked));

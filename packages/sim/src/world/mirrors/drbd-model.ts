@@ -10,26 +10,28 @@ import type { DrbdSetup, MirrorAction, MirrorRef, ObservedDrbd, ObservedMirror }
 import { type Difference, Differences } from './differences.ts';
 import { type EngineModel, type Surroundings, WORK_MS } from './engine.ts';
 
-/** Mean times in ms until an end notices a broken connection, finds its peer, and has copied an image. */
+/** Mean times in ms until one side notices a broken connection, finds its peer, and has copied an image. */
 const NOTICE_MS = 1_500;
 const MEET_MS = 1_000;
 const COPY_MS = 700;
 
-/** The state of a resource in the kernel. It ends with the power. */
+/** The state of a DRBD resource in a host's kernel. It is lost when the power fails. */
 interface Kernel {
   setup: DrbdSetup;
   link: 'alone' | 'searching' | 'connected';
   isPrimary: boolean;
   isFrozen: boolean;
+  /** Whether this side gives up its own data after a split brain. */
   discards: boolean;
   /** `allow-two-primaries`. It belongs to the link, and ends with it. */
   allowsSecond: boolean;
+  /** The id of the fence-peer handler's pending request, which n3xd must answer. */
   ask: string | undefined;
-  /** Whether it has dropped its image after an error. */
+  /** Whether DRBD has detached the image after an error. */
   isDetached?: boolean;
   /** Set if it has lost a write of its guest. The guest repeats its flush, which succeeds once the image is attached again. */
   hasLostWrites?: boolean;
-  /** The part that it has been asked to compare. A lost connection ends that early. */
+  /** The range that DRBD was asked to compare. A lost connection ends the comparison early. */
   comparison?: { readonly fromMib: number; readonly toMib?: number; stage: 'runs' | 'whole' | 'cut' };
   /** The other end. It may not have noticed yet that the connection is broken. */
   peer: Image | undefined;
@@ -40,12 +42,15 @@ interface Image {
   readonly name: string;
   data: Set<number>;
   isWhole: boolean;
-  /** It has begun a new generation of data without its peer. */
+  /** Whether the image has begun a new generation of data without its peer. */
   wasAlone: boolean;
   isPeerOutdated: boolean;
   epoch: number;
   isFormatted: boolean;
-  /** MiB of the file, of the part of it that ends in the metadata, and of the device. */
+  /**
+   * Sizes in MiB, in this order: of the file, of the part of the file up to the end of DRBD's metadata, and of the
+   * device.
+   */
   fileMib: number;
   usedMib: number;
   sizeMib: number;
@@ -58,7 +63,10 @@ function isUp(image: Image | undefined): image is Up {
   return image?.kernel !== undefined;
 }
 
-/** The image whose data the other one gets; undefined when they are equal; `split` when DRBD cannot tell. */
+/**
+ * Returns the source of the resynchronisation between two images. Returns undefined if they need none, and `split` if
+ * DRBD cannot decide.
+ */
 function sourceOf(a: Up, b: Up): Up | 'split' | undefined {
   if (a.isWhole !== b.isWhole) return a.isWhole ? a : b;
   if (!a.isWhole) return undefined;
@@ -71,8 +79,11 @@ function sourceOf(a: Up, b: Up): Up | 'split' | undefined {
   return a.data.size > b.data.size ? a : b;
 }
 
-/** Both ends move their metadata to the end of their files, and the device gets the size of the smaller one. */
-function agree(a: Up, b: Up): void {
+/**
+ * Negotiates the size: both sides move their metadata to the end of their files, and the device gets the size of the
+ * smaller file.
+ */
+function agreeOnSize(a: Up, b: Up): void {
   for (const one of [a, b]) {
     one.usedMib = one.fileMib;
     one.sizeMib = Math.min(a.fileMib, b.fileMib);
@@ -84,7 +95,7 @@ export class DrbdModel implements EngineModel {
   #images: Image[] = [];
   readonly #around: Surroundings;
   readonly #random: Random;
-  /** The promotions that have run the handler. */
+  /** The promotions that have already run the fence-peer handler. */
   readonly #asked = new WeakSet<MirrorAction>();
   readonly #differences = new Differences<Image>();
   #asks = 0;
@@ -116,10 +127,11 @@ export class DrbdModel implements EngineModel {
 
   #comparisonOf(image: Up): Pick<ObservedDrbd, 'isComparing' | 'hasCompared' | 'differingKib'> {
     const { comparison, isPrimary } = image.kernel;
-    // An end that has not noticed the loss of its peer yet still has its marks.
+    // A side that has not yet noticed the loss of its peer still reports the marked differences.
     const peerId = this.#linkOf(image) === 'equal' ? image.kernel.peer?.hostId : undefined;
     const marked = this.differences(image.name, image.hostId, peerId ?? 0).filter(({ isMarked }) => isMarked).length;
-    // On a primary, the reads of the guest make up for the rest.
+    // On a primary, an interrupted comparison looks complete, because the guest's reads make up for the blocks that it
+    // has not read.
     const hasCompared = comparison?.stage === 'whole' || (comparison?.stage === 'cut' && isPrimary);
     return {
       ...(this.#isComparing(image) ? { isComparing: true } : hasCompared && { hasCompared }),
@@ -134,7 +146,10 @@ export class DrbdModel implements EngineModel {
     return a === undefined || b === undefined ? [] : this.#differences.between(a, b);
   }
 
-  /** The disk of a connected secondary refuses a write. DRBD drops the image, and its primary goes on without asking. */
+  /**
+   * Makes the disk of a connected secondary refuse a write. DRBD detaches the image, and the primary continues without
+   * running the fence-peer handler.
+   */
   failWrite(hostId: number, name: string): void {
     const image = this.#find(hostId, name);
     const peer = isUp(image) ? this.#peerOf(image) : undefined;
@@ -144,7 +159,9 @@ export class DrbdModel implements EngineModel {
     for (const { kernel } of [image, peer]) if (kernel.comparison?.stage === 'runs') delete kernel.comparison;
   }
 
-  /** The disk of a primary refuses a write while it fills its peer. DRBD still acknowledges that write. */
+  /**
+   * Makes the disk of a primary refuse a write while it resynchronises its peer. DRBD still acknowledges that write.
+   */
   failSource(hostId: number, name: string): void {
     const image = this.#find(hostId, name);
     if (!isUp(image) || !image.kernel.isPrimary || !image.isWhole || this.#peerOf(image)?.isWhole !== false) return;
@@ -242,12 +259,12 @@ export class DrbdModel implements EngineModel {
     return 'done';
   }
 
-  /** Without a link, DRBD keeps the size that both had agreed on. */
+  /** Grows the device. Without a link, DRBD keeps the size that both sides had agreed on. */
   #grow(image: Up): 'done' | 'failed' {
     const peer = this.#peerOf(image);
     if (!image.kernel.isPrimary || peer?.isWhole === false || this.#isComparing(image)) return 'failed';
     image.usedMib = image.fileMib;
-    if (peer !== undefined) agree(image, peer);
+    if (peer !== undefined) agreeOnSize(image, peer);
     return 'done';
   }
 
@@ -282,7 +299,10 @@ export class DrbdModel implements EngineModel {
     return 'done';
   }
 
-  /** With `letsGo`, writes are acknowledged again, also to a guest that still runs and so keeps the device. */
+  /**
+   * Makes the image secondary, which fails while it is frozen or in use. With `letsGo`, it is unfrozen first, so writes
+   * are acknowledged again, even to a guest that still runs and keeps the device open.
+   */
   #demote(image: Up, letsGo: boolean): 'done' | 'failed' {
     const { kernel, hostId, name } = image;
     if (letsGo && kernel.isFrozen) {
@@ -301,7 +321,7 @@ export class DrbdModel implements EngineModel {
     if (action.type === 'stamp') image.epoch = action.epoch;
     if (action.type === 'disconnect' || action.type === 'repair') {
       this.#break(image);
-      this.#lose(kernel, 'alone');
+      this.#loseConnection(kernel, 'alone');
     }
     if (action.type === 'repair' && !kernel.isPrimary) image.wasAlone = true;
     if (action.type === 'connect' && kernel.link === 'alone') {
@@ -371,7 +391,7 @@ export class DrbdModel implements EngineModel {
   work(): string[] {
     const copied: string[] = [];
     for (const image of this.#images.filter(isUp)) {
-      this.#keepLink(image);
+      this.#advanceLink(image);
       if (image.kernel.isFrozen) image.kernel.ask ??= `ask-${++this.#asks}`;
       const peer = this.#peerOf(image);
       const { comparison, isDetached } = image.kernel;
@@ -391,26 +411,34 @@ export class DrbdModel implements EngineModel {
     return copied;
   }
 
+  /** Returns true at random, on average once per `meanMs` of calls to `work`. */
   #isDue(meanMs: number): boolean {
     return this.#random.below(meanMs) < WORK_MS;
   }
 
-  #keepLink(image: Up): void {
+  /**
+   * Advances the image's connection by one step: breaks it if the peer is unreachable, notices a break, or finds the
+   * peer again.
+   */
+  #advanceLink(image: Up): void {
     const { kernel, name } = image;
     const peer = this.#peerOf(image);
     if (peer !== undefined) {
       if (!this.#around.reaches(image.hostId, peer.hostId)) this.#break(image);
-    } else if (kernel.link === 'connected' && this.#isDue(NOTICE_MS)) this.#lose(kernel, 'searching');
+    } else if (kernel.link === 'connected' && this.#isDue(NOTICE_MS)) this.#loseConnection(kernel, 'searching');
     else if (kernel.link === 'searching' && this.#isDue(MEET_MS)) {
       const { pairedAt } = kernel.setup;
       const other = this.#images.find(
         (one) => one !== image && one.name === name && one.kernel?.setup.pairedAt === pairedAt,
       );
-      if (isUp(other) && other.kernel.link === 'searching') this.#meet(image, other);
+      if (isUp(other) && other.kernel.link === 'searching') this.#handshake(image, other);
     }
   }
 
-  #lose(kernel: Kernel, link: Kernel['link']): void {
+  /**
+   * Records that one side has noticed the loss of its connection. A primary freezes and runs the fence-peer handler.
+   */
+  #loseConnection(kernel: Kernel, link: Kernel['link']): void {
     kernel.link = link;
     kernel.allowsSecond &&= link !== 'alone';
     kernel.peer = undefined;
@@ -421,7 +449,11 @@ export class DrbdModel implements EngineModel {
     }
   }
 
-  #meet(a: Up, b: Up): void {
+  /**
+   * Performs DRBD's handshake between two searching sides. They connect and start any resynchronisation, or refuse each
+   * other and stand alone.
+   */
+  #handshake(a: Up, b: Up): void {
     if (!this.#around.reaches(a.hostId, b.hostId)) return;
     const areTwo = a.kernel.isPrimary && b.kernel.isPrimary;
     const fits = Math.min(a.fileMib, b.fileMib) >= Math.max(a.sizeMib, b.sizeMib);
@@ -447,14 +479,14 @@ export class DrbdModel implements EngineModel {
         one.isPeerOutdated = false;
       }
     }
-    if (!isRefused) agree(a, b);
+    if (!isRefused) agreeOnSize(a, b);
     if (target !== undefined && !isRefused) {
       target.data = new Set();
       target.isWhole = false;
     }
   }
 
-  /** Breaks a connection. Each end notices that later, and keeps its last picture of the other until then. */
+  /** Breaks a connection. Each side notices that only later, and keeps the last known state of its peer until then. */
   #break(image: Image): void {
     const peer = isUp(image) ? this.#peerOf(image) : undefined;
     if (!isUp(image) || peer === undefined) return;

@@ -1,10 +1,13 @@
-/** What the simulator needs of a model of DRBD or Ceph. Data is the set of the numbers of its writes. */
+/**
+ * The interface of a simulated mirror engine, DRBD or Ceph. A mirror's data is modelled as the set of the numbers of
+ * its writes.
+ */
 import type { MirrorAction, ObservedMirror } from '@n3x/core/ports/mirrors';
 
 /** Time in ms between two calls of `work`. */
 export const WORK_MS = 100;
 
-/** What an engine notices of the machines. */
+/** What an engine can ask about the machines. */
 export interface Surroundings {
   /** Whether data passes between two hosts. Without `other`: between a host and Ceph. */
   reaches(hostId: number, other?: number): boolean;
@@ -17,17 +20,23 @@ export interface EngineModel {
   inspect(hostId: number): ObservedMirror[];
   /** `waits`: the action has not ended, and must be called again. */
   act(hostId: number, action: MirrorAction): 'done' | 'failed' | 'waits';
-  /** A write reaches the device. `stored`: it is on a disk, but its guest hears nothing. */
+  /**
+   * Passes a write to the device. `stored`: the write is on a disk, but the guest gets no acknowledgement. `held`: it
+   * is not written yet.
+   */
   write(hostId: number, name: string, id: number): 'acknowledged' | 'stored' | 'held';
-  /** Whether a write on a host would reach the data of another one. */
+  /** Whether a write on `hostId` would reach the data of host `other`. */
   reaches(hostId: number, other: number, name: string): boolean;
   /** The size that the device has or would have on a host. */
   sizeMib(hostId: number, name: string): number | undefined;
-  /** The data that a host has or can reach; undefined while the engine itself knows that it is not whole. */
+  /**
+   * Returns the data that a host has or can reach, or undefined while the engine itself knows that the data is
+   * incomplete.
+   */
   data(hostId: number, name: string): ReadonlySet<number> | undefined;
   /** The names of the images that are on no host. */
   shared(): string[];
-  /** The engine acts without a request. Returns the names of the mirrors that it has copied. */
+  /** Runs one step of the engine's background work. Returns the names of the mirrors that it has copied. */
   work(): string[];
   /** The host loses its power, and with `isDiskLost` its pool. */
   powerOff(hostId: number, isDiskLost: boolean): void;

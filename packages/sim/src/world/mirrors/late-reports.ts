@@ -1,11 +1,14 @@
-/** Reports about mirrors that reach the leader long after newer ones. Raft allows that, but links rarely do it. */
+/**
+ * Delays some reports about mirrors, so that they reach the leader long after newer reports. Raft allows that, but
+ * simulated links rarely cause it.
+ */
 import type { Random } from '@n3x/core/base/random';
 import { decodeProposal } from '@n3x/core/machine/proposal-codec';
 import type { TransportPort } from '@n3x/core/ports/transport';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
 import type { DriverTime } from '../driver-parts.ts';
 
-/** One of so many reports is late, by at most so many ms. */
+/** One in this many reports is late, by at most `LATE_MS`. */
 const ONE_OF = 5;
 const LATE_MS = 15_000;
 

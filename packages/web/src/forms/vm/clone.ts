@@ -5,12 +5,12 @@ import type { VmView } from '@n3x/core/api/schemas';
 import { isMachineVolume } from '@n3x/core/model/vm/boot-limits';
 import { call, LOCAL } from '../../api/client.ts';
 import { hostField, NAME, optionsOf, QUIESCE } from '../common-fields.ts';
-import { checked, type Field, type Form, lineOf, type Option, step } from '../form.ts';
+import { checked, commandLine, type Field, type Form, type Option, step } from '../form.ts';
 import { networkOptions } from './fields.ts';
 import { cardOption } from './lists.ts';
-import { presentVm } from './update.ts';
+import { rereadVm } from './update.ts';
 
-/** A choice for each card of the source, and for one more. */
+/** Returns one network choice for each NIC of the source VM, and one for an additional NIC. */
 async function cardFields({ source }: VmView['spec']): Promise<Field[]> {
   if (source.kind === 'flake') return [];
   const own = source.interfaces.map(cardOption);
@@ -34,7 +34,7 @@ async function snapshotField(vm: string): Promise<Field | false> {
 
 /** `vm clone`. */
 export async function cloneVm(shown: VmView): Promise<Form> {
-  const { name, project, spec } = await presentVm(shown);
+  const { name, project, spec } = await rereadVm(shown);
   const [cards, data] = await Promise.all([cardFields(spec), snapshotField(name)]);
   return {
     title: `Clone ${name}`,
@@ -55,7 +55,7 @@ export async function cloneVm(shown: VmView): Promise<Form> {
       const flags = { snapshot, host, quiesce: checked(quiesce), start: start ? undefined : false };
       return [
         step(
-          lineOf('vm clone', [name, to], { ...flags, net }),
+          commandLine('vm clone', [name, to], { ...flags, net }),
           'cloneVm',
           () => ({
             params: { name },
@@ -71,7 +71,7 @@ export async function cloneVm(shown: VmView): Promise<Form> {
 
 /** `image create --from-vm`. */
 export async function makeTemplate(shown: VmView): Promise<Form> {
-  const { name: vm, project, power, volumes = [] } = await presentVm(shown);
+  const { name: vm, project, power, volumes = [] } = await rereadVm(shown);
   const data = await snapshotField(vm);
   const disks = volumes.filter((one) => !isMachineVolume(one)).map((one) => one.name);
   return {
@@ -89,7 +89,7 @@ export async function makeTemplate(shown: VmView): Promise<Form> {
       const flags = { volume: disk === disks[0] ? undefined : disk, snapshot, quiesce: checked(quiesce) };
       return [
         step(
-          lineOf('image create', [name], { fromVm: vm, ...flags }),
+          commandLine('image create', [name], { fromVm: vm, ...flags }),
           'createImage',
           () => ({ params: { name }, body: { source: { type: 'vm', vm, ...flags } } }) as const,
           () => ({ effects: [`The image ${name} gets a copy of the disk ${disk ?? disks[0]}.`] }),
@@ -113,7 +113,7 @@ export const renameVm = ({ name, project }: VmView): Form => ({
     const force = checked(values.force);
     return [
       step(
-        lineOf('vm rename', [name, to], { force }),
+        commandLine('vm rename', [name, to], { force }),
         'renameVm',
         () => ({ params: { name }, body: { to: vmNameIn(project, to), force } }),
         ({ vm }) => ({ effects: [`${name} becomes ${vm.name}.`] }),

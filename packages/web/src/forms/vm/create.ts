@@ -3,18 +3,27 @@
 import { UsageError } from '@n3x/cli/sdk/errors/usage-error';
 import { enlargeDisk, withMachine } from '@n3x/cli/sdk/requests/boot';
 import { nameOfFile } from '@n3x/cli/sdk/requests/image-source';
-import { namingFlags, vmRequest } from '@n3x/cli/sdk/requests/vm-request';
+import { sendWithFlagErrors, vmRequest } from '@n3x/cli/sdk/requests/vm-request';
 import { filesText } from '@n3x/cli/sdk/texts/guest-text';
 import { localImageName } from '@n3x/core/model/image/image-names';
 import { call, LOCAL } from '../../api/client.ts';
 import { seesCluster } from '../../live/caller.ts';
 import { checkPassword, NAME, passwordFields, projectChoice } from '../common-fields.ts';
-import { type Field, type Flags, type Form, lineOf, NO_FILES, type Option, type Step, type Values } from '../form.ts';
+import {
+  commandLine,
+  type Field,
+  type Flags,
+  type Form,
+  NO_FILES,
+  type Option,
+  type Step,
+  type Values,
+} from '../form.ts';
 import { CATALOGUE, FILE, imageOptions, uploadStep } from '../images.ts';
 import { hashPassword, newSalt } from '../password-hash.ts';
 import { networkOptions, otherFields, vmFlags } from './fields.ts';
 
-/** The option that asks for a further field. No name looks like it. */
+/** The value of an option like "Other…", which reveals a further field. No real name can be `+`. */
 const OTHER = '+';
 const SOURCES: readonly Option[] = [
   ['image', 'Image'],
@@ -28,7 +37,7 @@ const HINTS: Values = {
   flake: 'Your own NixOS configuration with microvm.nix.',
   nixos: 'A small NixOS that n3x builds.',
 };
-/** What a guest's login with a US keyboard can be given. */
+/** The passwords that can be typed at a guest's login with a US keyboard layout. */
 const TYPABLE = /^[ -~]{1,128}$/;
 
 function sourceFields({ from = 'image', ...entered }: Values, disks: Option[], isos: Option[]): (Field | false)[] {
@@ -56,7 +65,10 @@ function sourceFields({ from = 'image', ...entered }: Values, disks: Option[], i
   ];
 }
 
-/** The choice for the home network: a bridge of the hosts without VLANs. Guests there are reached like any other machine. */
+/**
+ * Returns the option for the home network, if there is one: a network on a host bridge without VLANs. Guests there are
+ * reached like any other machine.
+ */
 async function homeNetwork(): Promise<string | undefined> {
   const all = seesCluster() ? (await call('listNetworks', { query: LOCAL })).items : [];
   const home = all.find(({ spec: { link } }) => link?.bridge !== undefined && (link.vlan ?? link.trunk) === undefined);
@@ -96,13 +108,13 @@ function guestFields(
   ];
 }
 
-/** `beside` gives the full name of an image in the VM's project. */
-function createStep(name: string, flags: Flags, values: Values, beside: (image: string) => string): Step {
+/** The step that creates the VM. Its last parameter returns the full name of an image in the VM's project. */
+function createStep(name: string, flags: Flags, values: Values, inProject: (image: string) => string): Step {
   const requestOf = async (given: Flags) => {
     checkPassword(values);
     if (values.password && !TYPABLE.test(values.password))
       throw new UsageError('the password may have up to 128 characters of a US keyboard, which the guest expects');
-    const wanted = given.image && beside(localImageName(String(given.image)));
+    const wanted = given.image && inProject(localImageName(String(given.image)));
     const image = wanted ? (await call('listImages', {})).items.find((one) => one.name === wanted) : undefined;
     const all = withMachine({ ...given, start: given.start !== false }, image);
     const request = await vmRequest(name, all, NO_FILES, (ref) => call('getVolume', { params: { ref } }));
@@ -111,11 +123,11 @@ function createStep(name: string, flags: Flags, values: Values, beside: (image: 
     return request;
   };
   return {
-    line: lineOf('vm create', [name], flags),
+    line: commandLine('vm create', [name], flags),
     dryRun: async (signal) => {
       const { items } = await call('listVms', { query: LOCAL }, signal);
       if (items.some((one) => one.name === name)) throw new UsageError(`there is a VM ${name}: choose another name`);
-      // The file is no image yet, so the same machine is tried with an empty disk.
+      // A file to upload is not an image yet, so the dry run uses the same VM with an empty disk.
       const blank = {
         image: undefined,
         iso: undefined,
@@ -127,7 +139,7 @@ function createStep(name: string, flags: Flags, values: Values, beside: (image: 
         vm,
         notes = [],
         noteCodes,
-      } = await namingFlags(body, () => call('createVm', { body, dryRun: true }, signal));
+      } = await sendWithFlagErrors(body, () => call('createVm', { body, dryRun: true }, signal));
       const { choice, summary } = await call('planVm', { body }, signal);
       const { source } = vm.spec;
       const place = `Placement: ${summary}`;
@@ -141,7 +153,7 @@ function createStep(name: string, flags: Flags, values: Values, beside: (image: 
     },
     run: async ({ signal }) => {
       const body = await requestOf(flags);
-      return (await namingFlags(body, () => call('createVm', { body }, signal))).notes ?? [];
+      return (await sendWithFlagErrors(body, () => call('createVm', { body }, signal))).notes ?? [];
     },
   };
 }
@@ -174,25 +186,25 @@ export async function createVm(): Promise<Form> {
         ...guestFields(entered, networks, home),
         start,
       ];
-      // The choice of a network stands for --net.
+      // The network choice replaces the field for `--net`.
       const taken = ['net', ...own.flatMap((field) => (field ? field.name : []))];
       return [...own, ...otherFields(taken, from === 'flake' || from === 'nixos' ? from : 'own')];
     },
     steps: async (values, file) => {
       const { from = 'image', link = OTHER, sshKey, start } = values;
-      const beside = (image: string) => project.named(values, image);
+      const inProject = (image: string) => project.named(values, image);
       const uploaded = values.file && nameOfFile(values.file);
       const source = uploaded ?? (values[from] === OTHER ? undefined : values[from]) ?? from.toUpperCase();
       const flags = {
         ...vmFlags({ ...values, [from]: source, ...(link !== OTHER && link !== 'user' && { net: link }) }),
-        // n3xctl would add the keys of its caller.
+        // Without `--no-ssh`, the displayed n3xctl command would add the keys of its caller.
         ...(from !== 'flake' && sshKey === undefined && { ssh: false }),
         ...(start === undefined && { start: false }),
         passwordHash: await hashOf(values),
       };
       return [
-        ...(uploaded ? [uploadStep(beside(uploaded), file)] : []),
-        createStep(project.named(values), flags, values, beside),
+        ...(uploaded ? [uploadStep(inProject(uploaded), file)] : []),
+        createStep(project.named(values), flags, values, inProject),
       ];
     },
     next: (values) => `/vms/${project.named(values)}`,

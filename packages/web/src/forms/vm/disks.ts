@@ -13,7 +13,7 @@ import { smallDiskNotes } from '@n3x/core/model/volume/root-disk';
 import { DEFAULT_POOL, type VmVolume } from '@n3x/core/model/volume/volume';
 import { call, LOCAL } from '../../api/client.ts';
 import { hostField, NAME, optionsOf } from '../common-fields.ts';
-import { type Field, type Form, lineOf, type Step, step } from '../form.ts';
+import { commandLine, type Field, type Form, type Step, step } from '../form.ts';
 import { itemStep } from './lists.ts';
 import { whenField } from './update.ts';
 
@@ -41,7 +41,7 @@ export function createDiskStep(vm: string, text: string): Step {
     return { ...asked, sizeMib };
   };
   return step(
-    lineOf('volume create', [vm, text]),
+    commandLine('volume create', [vm, text]),
     'createVolume',
     () => ({ params: { name: vm }, body: bodyOf() }),
     ({ volume, ended }) => {
@@ -60,7 +60,7 @@ export function createDiskStep(vm: string, text: string): Step {
 export async function addDisk(vm: VmView): Promise<Form> {
   const { items } = await call('listPools', { query: LOCAL });
   const pools = new Set(items.filter(({ host }) => host === (vm.hostName ?? host)).map(({ name }) => name));
-  const isOwn = bootOf(vm.spec.source) !== undefined;
+  const isImageBased = bootOf(vm.spec.source) !== undefined;
   const taken = (vm.volumes ?? []).map(({ name }) => name);
   const free = ['data', ...taken.map((_, at) => `data${at + 2}`)].find((name) => !taken.includes(name));
   return {
@@ -77,7 +77,7 @@ export async function addDisk(vm: VmView): Promise<Form> {
         initial: DEFAULT_POOL,
       },
       mountField(vm),
-      (!isOwn || Boolean(mount?.trim())) && {
+      (!isImageBased || Boolean(mount?.trim())) && {
         name: 'fs',
         label: 'File system',
         options: optionsOf(FILE_SYSTEMS.filter((one) => one !== 'none')),
@@ -131,7 +131,7 @@ export const detachDisk = (vm: VmView, { uid, name }: { uid: string; name: strin
   fields: () => [],
   steps: () => [
     step(
-      lineOf('volume detach', [uid]),
+      commandLine('volume detach', [uid]),
       'detachVolume',
       () => ({ params: { ref: uid } }),
       ({ volume }) => ({
@@ -155,7 +155,7 @@ export const attachDisk = (vm: VmView, { uid, name: old, fsType }: VolumeView): 
     const name = given === old ? undefined : given;
     return [
       step(
-        lineOf('volume attach', [uid, vm.name], { name, mount }),
+        commandLine('volume attach', [uid, vm.name], { name, mount }),
         'attachVolume',
         () => ({
           params: { ref: uid },
@@ -185,7 +185,7 @@ export const growVolume = ({ uid, name, sizeMib }: { uid: string; name: string; 
     },
   ],
   steps: ({ size = 'SIZE' }) => [
-    step(lineOf('volume grow', [uid, size]), 'growVolume', () => ({
+    step(commandLine('volume grow', [uid, size]), 'growVolume', () => ({
       params: { ref: uid },
       body: { sizeMib: parseSize('size', size.replace(/^\+/, '')) + (size.startsWith('+') ? sizeMib : 0) },
     })),
@@ -202,7 +202,7 @@ export async function moveDisk({ uid, name, pool: own, place }: VmVolume): Promi
     submit: 'Move',
     fields: () => [{ name: 'pool', label: 'New pool', options: optionsOf(pools), initial: pools[0] }],
     steps: ({ pool = 'POOL' }) => [
-      step(lineOf('volume move', [uid], { pool }), 'moveVolume', () => ({ params: { ref: uid }, body: { pool } })),
+      step(commandLine('volume move', [uid], { pool }), 'moveVolume', () => ({ params: { ref: uid }, body: { pool } })),
     ],
   };
 }
@@ -225,7 +225,7 @@ export const diskBackups = (disk: VmVolume): Form => ({
   ],
   steps: ({ backup }) => [
     step(
-      lineOf('volume set', [disk.uid], { backup: backup !== 'off' }),
+      commandLine('volume set', [disk.uid], { backup: backup !== 'off' }),
       'setVolume',
       () => ({
         params: { ref: disk.uid },
@@ -245,7 +245,7 @@ export const replacePeer = ({ uid, name, host }: VolumeView): Form => ({
   fields: () => [hostField('to', host)],
   steps: ({ to }) => [
     step(
-      lineOf('volume replace-peer', [uid], { to }),
+      commandLine('volume replace-peer', [uid], { to }),
       'replaceVolumePeer',
       () => ({ params: { ref: uid }, body: { host: to } }),
       ({ volume }) => ({

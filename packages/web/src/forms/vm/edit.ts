@@ -30,13 +30,16 @@ const PARTS = {
 /** A row of the tab Hardware. */
 export type Part = keyof typeof PARTS;
 
-/** The lists of the tab Hardware, and the zone, which is one of the required labels. */
-const ELSEWHERE = ['volume', 'net', 'network', 'forward', 'device', 'share', 'zone'];
-/** The fields of Edit that are not folded. */
-const FIRST = ['label', 'after', 'afterTimeout', 'host'];
+/**
+ * The flags that the Edit form omits: the lists of the Hardware tab, and the zone, which is one of the required labels.
+ */
+const EDITED_ELSEWHERE = ['volume', 'net', 'network', 'forward', 'device', 'share', 'zone'];
+/** The fields of the Edit form that are not collapsed. */
+const MAIN_FIELDS = ['label', 'after', 'afterTimeout', 'host'];
 
 type Device = keyof typeof BOOT_NAMES;
 
+/** Returns all boot orders that extend `first` by at least one device. */
 function ordersAfter(first: readonly Device[]): Device[][] {
   return BOOT_DEVICES.filter((one) => !first.includes(one)).flatMap((one) => [
     [...first, one],
@@ -48,31 +51,37 @@ function fieldOf(flag: VmFlag, spec: VmSpec): Field {
   const { hint: _, ...plain } = flagField(flag, spec);
   if (flag.name === 'firmware') return { ...plain, options: FIRMWARES.map((one) => [one, FIRMWARE_NAMES[one]]) };
   if (flag.name !== 'boot') return flagField(flag, spec);
-  // To n3xctl, the network alone means the disk and then the network.
+  // Offer `net` alone only if it is the current order, because n3xctl reads it as `disk,net`.
   const orders = ordersAfter([]).filter((order) => order.join() !== 'net' || plain.initial === 'net');
   return { ...plain, options: orders.map((order) => [order.join(), bootOrderText(order)]) };
 }
 
-/** The flag that takes a setting away. */
-function removal({ name, usage, long, removes }: VmFlag): Flags {
+/** Returns the flag that removes a setting. */
+function removalFlag({ name, usage, long, removes }: VmFlag): Flags {
   if (name === 'sshKey') return { ssh: false };
   if (usage === long) return { [name]: false };
   return vmFlags({ [name]: removes[0] ?? 'none' });
 }
 
-/** The flags for the fields that differ from their first values. Throws if somebody else has changed one of those too. */
+/**
+ * Returns the flags for the fields that the user has changed. `opened` is the spec when the form was opened, and
+ * `present` is the spec now. Throws if somebody else has changed one of those settings in between.
+ */
 function changedFlags(fields: readonly Field[], values: Values, opened: VmSpec, present: VmSpec): Flags {
   const first = valuesOf(fields, {});
   let flags: Flags = {};
   for (const flag of VM_FLAGS.filter(({ name }) => values[name] !== first[name])) {
     if (!same(presentTexts(opened, flag), presentTexts(present, flag))) throw changedMeanwhile(`"${labelOf(flag)}"`);
     const text = values[flag.name];
-    flags = { ...flags, ...(text === undefined ? removal(flag) : vmFlags({ [flag.name]: text })) };
+    flags = { ...flags, ...(text === undefined ? removalFlag(flag) : vmFlags({ [flag.name]: text })) };
   }
   return flags;
 }
 
-/** UEFI and a TPM keep their state in small volumes, which a stopped VM gets before the update. */
+/**
+ * Returns the update, preceded by steps that create any missing volumes for the state of UEFI and the TPM. It adds
+ * those only for a stopped VM.
+ */
 function withMachineVolumes({ vm, spec }: Subject, { firmware, tpm }: Values, update: Step): Step[] {
   if (vm?.power !== 'stopped' || firmware === undefined || bootOf(spec.source) === undefined) return [update];
   const missing = machineVolumes({ firmware, tpm: tpm !== undefined }).filter(
@@ -141,7 +150,7 @@ export async function changeCdroms(vm: VmView): Promise<Form> {
   };
 }
 
-/** `vm update` for all that is no hardware. */
+/** `vm update` for all settings that are not hardware. */
 export async function editVm(vm: VmView): Promise<Form> {
   const opened = await subjectOf(vm);
   const { spec } = opened;
@@ -151,7 +160,7 @@ export async function editVm(vm: VmView): Promise<Form> {
   const hasFiles = source.kind === 'inline' && source.modules.some(({ kind }) => kind === 'text');
   const hardware = guest === 'flake' ? [] : Object.values(PARTS).flat();
   const fields: Field[] = [
-    ...flagsNamed(...(guest === 'flake' ? ['flake'] : []), ...FIRST).map((flag) => flagField(flag, spec)),
+    ...flagsNamed(...(guest === 'flake' ? ['flake'] : []), ...MAIN_FIELDS).map((flag) => flagField(flag, spec)),
     ...(guest === 'own'
       ? []
       : [{ name: 'rebuild', label: 'Build it again from the newest sources', type: 'check' } as const]),
@@ -164,7 +173,7 @@ export async function editVm(vm: VmView): Promise<Form> {
           } as const,
         ]
       : []),
-    ...otherFields([...FIRST, ...ELSEWHERE, ...hardware, ...(hasFiles ? ['module'] : [])], guest, spec),
+    ...otherFields([...MAIN_FIELDS, ...EDITED_ELSEWHERE, ...hardware, ...(hasFiles ? ['module'] : [])], guest, spec),
   ];
   return {
     title: `Edit ${subjectName(opened)}`,

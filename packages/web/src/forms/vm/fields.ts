@@ -1,4 +1,4 @@
-/** The flags of a VM as fields. A new row in n3xctl's table appears in the forms automatically. */
+/** Turns the flags of a VM into form fields. A new row in n3xctl's flag table appears in the forms automatically. */
 import type { VmFlag } from '@n3x/cli/sdk/requests/flag-kinds';
 import { presentTexts } from '@n3x/cli/sdk/requests/vm-flag-texts';
 import { VM_FLAG_GROUPS, VM_FLAGS } from '@n3x/cli/sdk/requests/vm-flags';
@@ -10,11 +10,14 @@ import { MORE, optionsOf } from '../common-fields.ts';
 import { type Field, type Flags, linesOf, type Option, type Values } from '../form.ts';
 import { hintOf, labelOf } from './labels.ts';
 
-/** Where a guest comes from: an image, a flake, or the NixOS that n3x writes. */
+/**
+ * The kind of a guest. `own` is an image-based VM, `flake` has the user's flake, and `nixos` is a generated NixOS VM.
+ */
 export type Guest = 'own' | 'flake' | 'nixos';
 
 /** Flags that need a file or a set, and flags that only a form's own fields offer. */
 const LEFT_OUT = ['flake', 'image', 'iso', 'disk', 'userData', 'passwordHash', 'maxUnavailable', 'onFailure'];
+/** Flags that apply to only one kind of guest. */
 const ONLY_FOR: Readonly<Record<string, Guest>> = {
   module: 'nixos',
   nixpkgs: 'nixos',
@@ -27,7 +30,7 @@ const ONLY_FOR: Readonly<Record<string, Guest>> = {
 export const guestOf = ({ source }: VmSpec): Guest =>
   source.kind === 'flake' ? 'flake' : source.boot ? 'own' : 'nixos';
 
-/** Whether such a guest takes the flag. */
+/** Whether the flag applies to this kind of guest. */
 export function takes(guest: Guest, { name, long, path, inline }: VmFlag): boolean {
   const only = path[1] === 'boot' ? 'own' : (ONLY_FOR[name] ?? guest);
   return !long.startsWith('--no-') && only === guest && !(inline && guest === 'flake');
@@ -52,7 +55,7 @@ export function flagField(flag: VmFlag, spec?: VmSpec): Field {
   };
 }
 
-/** Folded fields for all flags that such a guest takes, except those with a name in `taken`. */
+/** Returns collapsed fields for all flags that apply to this kind of guest, except those named in `taken`. */
 export function otherFields(taken: readonly string[], guest: Guest, spec?: VmSpec): Field[] {
   return Object.entries(VM_FLAG_GROUPS).flatMap(([heading, rows], at) =>
     rows
@@ -61,7 +64,7 @@ export function otherFields(taken: readonly string[], guest: Guest, spec?: VmSpe
   );
 }
 
-/** The flags among the values. */
+/** Picks the VM flags out of a form's values, in the form that n3xctl's handlers expect. */
 export function vmFlags(values: Values): Flags {
   return Object.fromEntries(
     VM_FLAGS.filter(({ name }) => values[name]).map(({ name, usage, long, form }) => [

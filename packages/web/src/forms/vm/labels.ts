@@ -1,4 +1,4 @@
-/** What the forms call the flags of a VM. */
+/** The labels and hints with which the forms show the flags of a VM. */
 import type { VmFlag } from '@n3x/cli/sdk/requests/flag-kinds';
 
 /** By flag: its label, and a hint if its help in n3xctl names other flags or files. */

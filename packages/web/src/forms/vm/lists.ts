@@ -1,4 +1,7 @@
-/** The forms that add, change and remove one network card, port, device or folder. They repeat the others of its list. */
+/**
+ * The forms that add, change and remove one NIC, port, device or folder. Where a flag replaces the whole list, they
+ * resend the other items.
+ */
 import { UsageError } from '@n3x/cli/sdk/errors/usage-error';
 import { namesMac, parseInterfaces } from '@n3x/cli/sdk/requests/network';
 import { changedSpec } from '@n3x/cli/sdk/requests/vm-change';
@@ -28,18 +31,24 @@ const NOUNS = {
 /** A list of a VM. */
 export type List = keyof typeof NOUNS;
 
-/** The option that asks for a further field. No network looks like it. */
+/** The value of the option "Other…", which reveals a further field. No network can have this name. */
 const OTHER = '+';
 
 const textsOf = ({ spec }: Pick<Subject, 'spec'>, name: List) =>
   presentTexts(spec, { name, path: name === 'device' ? ['source', 'devices'] : [] });
 
-/** n3xctl gives a card without `mac=` the chosen MAC of the card that was at its position. */
+/**
+ * Adds `mac=auto` to the NICs without `mac=`, if any earlier NIC had a fixed MAC. Otherwise n3xctl would give them the
+ * fixed MAC of the NIC that was at their position.
+ */
 function withOwnMacs(before: readonly string[], texts: readonly string[]): readonly string[] {
   return before.some(namesMac) ? texts.map((text) => (namesMac(text) ? text : `${text},mac=auto`)) : texts;
 }
 
-/** Of two cards that lead to the same place, n3xd keeps the MAC and the address of the first. */
+/**
+ * Throws if removing the NIC at `at` would cost another NIC its MAC and address. Of two NICs on the same network, n3xd
+ * keeps those of the first.
+ */
 function checkRemovedCard(before: readonly string[], at: number): void {
   const cards = parseInterfaces('--net', before);
   if (pairInterfaces(cards, cards.toSpliced(at, 1)).includes(at))
@@ -55,7 +64,9 @@ function editFlags(verb: 'add' | 'remove', list: List, text = ''): Flags | false
   );
 }
 
-/** Undefined if the flags are wrong, which the dry run then says. */
+/**
+ * Returns the spec that the flags would produce. Undefined if the flags are invalid, which the dry run then reports.
+ */
 async function specWith({ spec, name }: Subject, flags: Flags): Promise<unknown> {
   try {
     return await checkedSpec(changedSpec(spec, name, flags, NO_FILES));
@@ -66,8 +77,9 @@ async function specWith({ spec, name }: Subject, flags: Flags): Promise<unknown>
 }
 
 /**
- * Replaces the item at a position of the list that the page has shown. Without a position it adds one, and without a text it
- * removes one. Rejects if somebody has changed that item, or if the flags would lose a setting of another one.
+ * Returns the step that replaces the item at `position` of the list as the page showed it. Without `position` it adds
+ * an item, and without `text` it removes one. Rejects if somebody has changed that item, or if the flags would lose a
+ * setting of another item.
  */
 export async function itemStep(vm: VmView, list: List, position?: number, text?: string, when?: string): Promise<Step> {
   const present = await subjectOf(vm, when);
@@ -86,7 +98,8 @@ export async function itemStep(vm: VmView, list: List, position?: number, text?:
   const all = list === 'net' ? withOwnMacs(before, texts) : texts;
   const whole = { [list]: all.length > 0 ? all : ['none'] };
   const edit = position === undefined ? editFlags('add', list, text) : !text && editFlags('remove', list, before[at]);
-  // `--add-NAME` skips an item that is like another one, and `--remove-NAME` takes all that match.
+  // Use the shorter flag only if it has the same result: `--add-NAME` skips an item that matches an existing one, and
+  // `--remove-NAME` removes all matches.
   const isSame = edit && same(await specWith(present, edit), await specWith(present, whole));
   return updateStep(present, isSame ? edit : whole);
 }
@@ -139,7 +152,7 @@ const addressOptions = (text = '') => text.split(/[\s,]+/).flatMap((one) => (one
 
 /** Adds a network card, or changes the one at a position. */
 export async function editCard(vm: VmView, position?: number): Promise<Form> {
-  // A position counts in the list that the page has shown.
+  // `position` refers to the list as the page showed it.
   const { source } = (position === undefined ? await subjectOf(vm) : vm).spec;
   const cards = source.kind === 'inline' ? source.interfaces : [];
   const card = cards[position ?? -1];

@@ -1,4 +1,7 @@
-/** `vm update` as the step of a form. It starts from the newest spec, so that the changes of others stay. */
+/**
+ * `vm update` as the step of a form. It starts from the newest spec, so that concurrent changes by other users are
+ * kept.
+ */
 
 import { UsageError } from '@n3x/cli/sdk/errors/usage-error';
 import type { VmFlag } from '@n3x/cli/sdk/requests/flag-kinds';
@@ -11,7 +14,7 @@ import type { VmView } from '@n3x/core/api/schemas';
 import { same } from '@n3x/core/machine/state/difference';
 import type { VmSpec } from '@n3x/core/model/vm/vm';
 import { call } from '../../api/client.ts';
-import { type Field, type Findings, type Flags, lineOf, NO_FILES, type Step, step } from '../form.ts';
+import { commandLine, type Field, type Findings, type Flags, NO_FILES, type Step, step } from '../form.ts';
 import { labelOf } from './labels.ts';
 import { asWanted, wantedPorts } from './wanted.ts';
 
@@ -27,9 +30,9 @@ export interface Subject {
 }
 
 /** Reads a VM again. Right after a change, the page still shows the VM as it was before. */
-export const presentVm = ({ name }: VmView): Promise<VmView> => call('getVm', { params: { name } });
+export const rereadVm = ({ name }: VmView): Promise<VmView> => call('getVm', { params: { name } });
 
-/** The choice of the hardware forms. Only a single VM that runs has it. */
+/** The field that chooses when a hardware change takes effect. Only a running VM outside of a set has it. */
 export const whenField = ({ power, hostName, memberOf }: VmView): Field | false =>
   power === 'running' &&
   hostName !== null &&
@@ -48,7 +51,7 @@ export const whenField = ({ power, hostName, memberOf }: VmView): Field | false 
 export async function subjectOf(shown: VmView, when?: string): Promise<Subject> {
   const { name, memberOf } = shown;
   if (memberOf === undefined) {
-    const vm = asWanted(await presentVm(shown));
+    const vm = asWanted(await rereadVm(shown));
     // It may have been stopped since the form was opened.
     return { name, generation: vm.generation, spec: vm.spec, vm, when: vm.power === 'running' ? when : undefined };
   }
@@ -56,7 +59,7 @@ export async function subjectOf(shown: VmView, when?: string): Promise<Subject> 
   return { name: memberOf.set, generation, spec: template };
 }
 
-/** For titles. */
+/** The name of the VM or set, for titles. */
 export const subjectName = ({ name, vm }: Subject): string => (vm ? name : `the set ${name}`);
 
 /** The error for a setting that is no longer what the form has shown. */
@@ -67,7 +70,7 @@ export const changedMeanwhile = (what: string): UsageError =>
 export const flagsNamed = (...names: readonly string[]): VmFlag[] =>
   names.flatMap((name) => VM_FLAGS.filter((flag) => flag.name === name));
 
-/** The setting of a flag for people. Cards and ports have what the cluster has given them. */
+/** Describes the setting of a flag for people. NICs and ports include what the cluster has allocated to them. */
 function settingTexts({ spec, vm }: Pick<Subject, 'spec' | 'vm'>, flag: VmFlag): readonly string[] {
   const { source } = spec;
   if (source.kind === 'inline' && flag.name === 'forward')
@@ -79,6 +82,7 @@ function settingTexts({ spec, vm }: Pick<Subject, 'spec' | 'vm'>, flag: VmFlag):
   });
 }
 
+/** Lists the settings that differ between two specs, for the dry run. */
 function effectsOf(before: Subject, after: Pick<Subject, 'spec' | 'vm'>): Findings {
   const changed = VM_FLAGS.filter((flag) => !same(presentTexts(before.spec, flag), presentTexts(after.spec, flag)));
   const effects = changed.flatMap((flag) => {
@@ -98,16 +102,17 @@ function effectsOf(before: Subject, after: Pick<Subject, 'spec' | 'vm'>): Findin
   return { effects };
 }
 
-/** The step for flags that follow from `subject`. n3xd refuses it if the subject has changed since it was read. */
+/** Returns the step that applies flags to `subject`. n3xd refuses it if the subject has changed since it was read. */
 export function updateStep(subject: Subject, flags: Flags, rebuild?: true): Step {
   const { name, spec: present, vm, generation: ifGeneration } = subject;
   const atNextStart = subject.when === 'nextStart' || undefined;
-  // Any further change of hardware brings the pending ones along.
+  // Without flags, `now` only applies the pending changes, like `vm restart`. Any further hardware change would apply
+  // them too.
   const onlyApplies = subject.when === 'now' && vm?.pending !== undefined && Object.keys(flags).length === 0;
   const when = atNextStart ? 'nextStart' : onlyApplies ? 'now' : undefined;
   const line = onlyApplies
-    ? lineOf('vm restart', [name])
-    : lineOf('vm update', [name], { ...flags, rebuild, atNextStart });
+    ? commandLine('vm restart', [name])
+    : commandLine('vm update', [name], { ...flags, rebuild, atNextStart });
   const params = { name };
   const next = async () => {
     const asked = await checkedSpec(changedSpec(present, name, flags, NO_FILES));

@@ -4,7 +4,7 @@ import type { VmView } from '@n3x/core/api/schemas';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
 import { call } from '../../api/client.ts';
 import { hostField, QUIESCE } from '../common-fields.ts';
-import { checked, type Form, lineOf, step } from '../form.ts';
+import { checked, commandLine, type Form, step } from '../form.ts';
 import { changedMeanwhile } from './update.ts';
 
 /** `vm migrate`. */
@@ -20,7 +20,7 @@ export const migrate = (name: string, from: string | null): Form => ({
   steps: ({ to, ...values }) => {
     const together = checked(values.together);
     return [
-      step(lineOf('vm migrate', [name], { to, together }), 'migrateVm', () => ({
+      step(commandLine('vm migrate', [name], { to, together }), 'migrateVm', () => ({
         params: { name },
         body: { host: to, together },
       })),
@@ -38,7 +38,7 @@ export const snapshot = (vm: string): Form => ({
     const quiesce = checked(values.quiesce);
     return [
       step(
-        lineOf('snapshot create', name ? [vm, name] : [vm], { quiesce }),
+        commandLine('snapshot create', name ? [vm, name] : [vm], { quiesce }),
         'snapshotVm',
         () => ({ params: { name: vm }, body: { name, quiesce } }),
         (answer) => ({ effects: [`Volumes: ${answer.snapshot.volumes.map((one) => one.name).join(', ')}`] }),
@@ -56,7 +56,7 @@ export const restoreSnapshot = ({ vm, id, name }: SnapshotView): Form => ({
   disrupts: true,
   fields: () => [{ name: 'keepBuild', label: 'Restore only the data, and keep its present settings', type: 'check' }],
   steps: ({ keepBuild }) => [
-    step(lineOf('snapshot restore', [vm, id], { keepBuild: checked(keepBuild) }), 'restoreVm', () => ({
+    step(commandLine('snapshot restore', [vm, id], { keepBuild: checked(keepBuild) }), 'restoreVm', () => ({
       params: { name: vm },
       body: { snapshot: id, withBuild: !keepBuild, restart: true },
     })),
@@ -86,6 +86,6 @@ export const editNotes = ({ name, annotations }: VmView): Form => ({
       return { params: { name }, query, body: { set: parseAnnotations([text]) } };
     };
     const effects = [notes === undefined ? 'The notes are removed.' : 'The guest is not affected.'];
-    return [step(lineOf('vm annotate', [name, text]), 'annotateVm', input, () => ({ effects }))];
+    return [step(commandLine('vm annotate', [name, text]), 'annotateVm', input, () => ({ effects }))];
   },
 });

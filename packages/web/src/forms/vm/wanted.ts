@@ -1,11 +1,16 @@
-/** A VM with its pending changes. The tab Hardware shows that one, because its forms change it. */
+/**
+ * Computes a VM as it will be once its pending changes apply. The Hardware tab shows that version, because its forms
+ * edit it.
+ */
 import type { VmView } from '@n3x/core/api/schemas';
 import { pairInterfaces } from '@n3x/core/model/network/interface-pairs';
 import type { Forward, VmSpec } from '@n3x/core/model/vm/vm';
 
 const cardsOf = ({ source }: VmSpec) => (source.kind === 'inline' ? source.interfaces : (source.networks ?? []));
 
-/** A card that stays keeps its MAC and its addresses. A new one has none yet. */
+/**
+ * Returns the VM with its pending spec. A NIC that stays keeps its MAC and its addresses, and a new one has none yet.
+ */
 export function asWanted(vm: VmView): VmView {
   const { pending, allocation, seenAddresses } = vm;
   if (pending === undefined) return vm;
@@ -21,7 +26,9 @@ export function asWanted(vm: VmView): VmView {
   };
 }
 
-/** The forwarded ports of such a VM. A new one has no host port yet, unless the user has chosen it. */
+/**
+ * The forwarded ports of a result of {@link asWanted}. A new port has no host port yet, unless the user has chosen one.
+ */
 export function wantedPorts({ spec: { source }, ports, pending }: VmView): readonly Forward[] {
   if (source.kind !== 'inline' || !pending?.fields.includes('source.forwards')) return ports;
   const isAlike = (one: Forward, other: Forward) =>

@@ -1,4 +1,4 @@
-/** The usage of a VM or a host: the present figures, and charts of the chosen span. */
+/** The usage panel of a VM or a host: the current values, and charts over the chosen time span. */
 import { curveOf, gapsOf, summaryOf } from '@n3x/cli/sdk/texts/usage-curve';
 import type { Point, Series } from '@n3x/core/api/usage-history-routes';
 import { h } from 'preact';
@@ -15,7 +15,7 @@ const LIVE_SPAN_MS = 300_000;
 const LIVE_GAP_MS = 15_000;
 const HISTORY_MS = 30_000;
 
-/** The spans: their name in the address, their button, and their seconds. The first needs no history. */
+/** The time spans: their name in the URL, their label, and their length in seconds. The first needs no history. */
 const SPANS = [
   ['live', 'Live', 0],
   ['', 'Hour', 3600],
@@ -28,11 +28,11 @@ const SPANS = [
 export interface UsageProps {
   readonly kind: keyof typeof SUBJECTS;
   readonly name: string;
-  /** Set for a VM without a process, which has only a past. */
+  /** Set for a VM without a process, which has only a history. */
   readonly isOff?: boolean;
 }
 
-/** Loads again and again while the page is visible. `load` gets its last result. A new `key` begins anew. */
+/** Polls `load` while the page is visible, and passes it its previous result. A new `key` starts over. */
 function usePolled<T>(
   key: string,
   load: ((signal: AbortSignal, last: T | undefined) => Promise<T>) | null,
@@ -72,7 +72,10 @@ interface CardProps {
   point(atMs: number | undefined): void;
 }
 
-/** A chart. Its figures in words are those under the pointer, or else the present ones and those of the whole span. */
+/**
+ * Renders one chart with its numbers. They are the values under the pointer, or else the current values and the summary
+ * of the whole span.
+ */
 function resourceCard({ resource, series, present, pointedMs, point }: CardProps): View {
   const { title, lines, full, remark, lead, format } = resource;
   const pointed = series.points.find(({ atMs }) => atMs === pointedMs);
@@ -167,7 +170,7 @@ export function UsagePanel({ kind, name, isOff = false }: UsageProps): View {
       ),
     ),
     problems.map((problem) => problem && h('p', null, dim(problem))),
-    // Empty charts keep the room while another span loads.
+    // Empty charts hold the layout while another span loads.
     (series ? !isUnused : !isOff) && box('figures', cards),
   );
 }

@@ -1,10 +1,10 @@
-/** The charts of a VM and of a host, and where their figures come from. */
+/** Defines the charts of a VM and of a host (the "subjects"), and the requests that supply their data. */
 import type { Series } from '@n3x/core/api/usage-history-routes';
 import type { Metric } from '@n3x/core/model/usage-history';
 import { call } from '../../api/client.ts';
 import { bytes, count } from '../../parts/words.ts';
 
-/** Values by metric. One that is not measured is absent. */
+/** Values by metric. A metric that is not measured is absent. */
 export type Values = Readonly<Record<string, number>>;
 
 /** One chart. */
@@ -15,15 +15,15 @@ export interface Resource {
   /** The value axis reaches at least this far. */
   readonly full: number;
   readonly remark?: string | undefined;
-  /** A present figure that has no line and stands first, with its remark. */
+  /** A current value that is shown first and has no line in the chart, with its remark. */
   readonly lead?: readonly [value: number, remark: string] | undefined;
-  /** Set for the chart of a pool, whose figures are not among those of its host. */
+  /** The chart's own data. Set for a pool, whose metrics are not among those of its host. */
   readonly own?: { readonly series: Series; readonly present: Values };
   format(value: number): string;
 }
 
-/** The past of a subject. `sizes` are the metrics that say how large it is. */
-export interface Past extends Series {
+/** The usage history of a subject. `sizes` are the metrics that give its capacity, such as its vCPUs. */
+export interface UsageHistory extends Series {
   readonly sizes: Values;
   readonly pools: readonly Resource[];
   readonly problems: readonly string[];
@@ -32,13 +32,13 @@ export interface Past extends Series {
 interface Subject {
   /** The present values. None while a VM has no process. */
   measure(name: string, signal: AbortSignal): Promise<Values>;
-  read(name: string, seconds: number, signal: AbortSignal): Promise<Past>;
+  read(name: string, seconds: number, signal: AbortSignal): Promise<UsageHistory>;
   resources(sizes: Values): Resource[];
 }
 
-/** A smaller rate in bytes per second does not fill its chart. */
+/** The value axis of a rate reaches at least this many bytes per second. */
 const RATE_FULL = 65_536;
-/** A pool's figures of this many seconds ago count as present. */
+/** A pool's values count as current for this many seconds. */
 const RECENT_SECONDS = 180;
 const perSecond = (value: number): string => `${bytes(value)}/s`;
 

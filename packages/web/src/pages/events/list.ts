@@ -8,11 +8,11 @@ import { useRead } from '../../live/reading.ts';
 import { ctl } from '../../parts/command.ts';
 import { badge, box, button, card, choice, dim, search, type View } from '../../parts/elements.ts';
 import { loaded, page } from '../../parts/page.ts';
-import { figure, matcher } from '../../parts/words.ts';
+import { formatNumber, matcher } from '../../parts/words.ts';
 import { Past } from './past.ts';
 import { eventTable, SEVERITIES } from './table.ts';
 
-/** All events that the cluster keeps. */
+/** The maximum number of events that the cluster keeps. */
 const EVENTS_MAX = 4096;
 const PAGE_ROWS = 50;
 const MARKS_MAX = 200;
@@ -96,7 +96,7 @@ function Search({ events, time }: { events: readonly ClusterEvent[]; time(event:
     found.length > limit &&
       box(
         'toolbar foot',
-        dim(`${figure(limit)} of ${figure(found.length)}`),
+        dim(`${formatNumber(limit)} of ${formatNumber(found.length)}`),
         button('Show older events', () => setLimit(limit + 2 * PAGE_ROWS)),
       ),
   );

@@ -7,14 +7,14 @@ import { call, LOCAL } from '../../api/client.ts';
 import { seesCluster } from '../../live/caller.ts';
 import { useCell } from '../../live/cell.ts';
 import { type Reading, watch } from '../../live/reading.ts';
-import { listBriefly, vms } from '../../live/vms.ts';
+import { listVmBriefs, vms } from '../../live/vms.ts';
 import { card, dim, type View } from '../../parts/elements.ts';
 import { objectLink, vmBadge } from '../../parts/objects.ts';
 import { loaded } from '../../parts/page.ts';
 import { table } from '../../parts/table.ts';
-import { rooms } from '../host/rooms.ts';
+import { hostMemoryTable } from '../host/rooms.ts';
 
-/** The slider must rest for this time in ms before n3xd is asked. */
+/** Debounce time in ms: the slider must rest this long before n3xd is asked. */
 const REST_MS = 120;
 
 interface Moment {
@@ -26,7 +26,7 @@ interface Moment {
 async function momentAt(at: number, signal: AbortSignal): Promise<Moment> {
   await new Promise((resolve) => setTimeout(resolve, REST_MS));
   const [listed, hosts] = await Promise.all([
-    listBriefly(signal, at),
+    listVmBriefs(signal, at),
     seesCluster() ? call('listHosts', { query: { ...LOCAL, at } }, signal) : { items: [] },
   ]);
   return { at, vms: listed.items, hosts: hosts.items };
@@ -53,7 +53,10 @@ function comparison(past: readonly VmBrief[], present: readonly VmBrief[]): View
   });
 }
 
-/** The previous moment stays until the next one has arrived, so that the page does not jump. */
+/**
+ * Shows the cluster at index `at`. The previous moment stays until the next one has loaded, so that the page does not
+ * jump.
+ */
 export function Past({ at }: { at: number }): View {
   const [reading, setReading] = useState<Reading<Moment>>({});
   const { data: present = [] } = useCell(vms);
@@ -62,7 +65,8 @@ export function Past({ at }: { at: number }): View {
     h(
       'div',
       { class: 'stack', 'aria-busy': moment.at !== at },
-      moment.hosts.length > 0 && card('Hosts then', dim(`at index ${moment.at}`), rooms(moment.hosts, moment.vms)),
+      moment.hosts.length > 0 &&
+        card('Hosts then', dim(`at index ${moment.at}`), hostMemoryTable(moment.hosts, moment.vms)),
       card('VMs that have changed since', null, comparison(moment.vms, present)),
     ),
   );

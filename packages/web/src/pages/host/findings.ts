@@ -1,4 +1,4 @@
-/** What only the host itself can tell: the findings of doctor, and leftovers. */
+/** The tabs Doctor and Leftovers of a host, whose data only the host itself can supply. */
 import { h } from 'preact';
 import { useState } from 'preact/hooks';
 import { call } from '../../api/client.ts';
@@ -10,7 +10,7 @@ import { empty, loaded } from '../../parts/page.ts';
 import { table } from '../../parts/table.ts';
 import { bytes } from '../../parts/words.ts';
 
-/** The worst comes first. */
+/** The tone of each status, in display order: the worst first. */
 const STATUSES = { bad: 'bad', warn: 'warn', unknown: 'quiet', ok: 'good' } as const;
 
 function Findings({ name }: { name: string }): View {
@@ -34,7 +34,7 @@ function Findings({ name }: { name: string }): View {
   ]);
 }
 
-/** The checks take seconds, so they run only on request. */
+/** The findings of doctor. The checks take seconds, so they are repeated only on request. */
 export function Doctor({ name }: { name: string }): View {
   const [run, setRun] = useState(0);
   return card(

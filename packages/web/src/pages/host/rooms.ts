@@ -1,4 +1,4 @@
-/** Hosts as bars that are filled with their VMs. */
+/** Draws each host's memory as a bar (a "room") with one block per VM. */
 import type { VmBrief } from '@n3x/core/api/brief';
 import type { HostView } from '@n3x/core/api/schemas';
 import { roughSizeMib } from '@n3x/core/model/quantity';
@@ -6,14 +6,14 @@ import { h } from 'preact';
 import { badge, box, dim, type View } from '../../parts/elements.ts';
 import { hostState, objectLink, PHASES } from '../../parts/objects.ts';
 import { table } from '../../parts/table.ts';
-import { figure } from '../../parts/words.ts';
+import { formatNumber } from '../../parts/words.ts';
 
-/** A host with more VMs gets one block per phase. */
+/** A host with more VMs than this gets one block per phase instead of one per VM. */
 const BLOCKS_MAX = 24;
 /** A block with a smaller share has no room for text, and is too small for a link. */
 const LABEL_SHARE = 0.09;
 
-function room({ name, capacity, used }: HostView, vms: readonly VmBrief[]): View {
+function memoryBar({ name, capacity, used }: HostView, vms: readonly VmBrief[]): View {
   const single = vms.length <= BLOCKS_MAX;
   const blocks = [...Map.groupBy(vms, (vm) => (single ? vm.name : vm.phase))].map(([key, group]) => {
     const phase = group[0]?.phase ?? 'stopped';
@@ -29,7 +29,7 @@ function room({ name, capacity, used }: HostView, vms: readonly VmBrief[]): View
 }
 
 /** A row for each host. The width of a VM is its share of the host's memory. */
-export function rooms(hosts: readonly HostView[], vms: readonly VmBrief[]): View {
+export function hostMemoryTable(hosts: readonly HostView[], vms: readonly VmBrief[]): View {
   const byHost = Map.groupBy(vms, (vm) => vm.hostName);
   return table({
     label: 'Hosts with their VMs',
@@ -38,8 +38,8 @@ export function rooms(hosts: readonly HostView[], vms: readonly VmBrief[]): View
     columns: [
       { head: 'Host', cell: (host) => objectLink('host', host.name) },
       { head: 'State', cell: (host) => badge(...hostState(host)) },
-      { head: 'VMs by memory', classes: 'prose', cell: (host) => room(host, byHost.get(host.name) ?? []) },
-      { head: 'VMs', classes: 'number', cell: (host) => figure(host.vms) },
+      { head: 'VMs by memory', classes: 'prose', cell: (host) => memoryBar(host, byHost.get(host.name) ?? []) },
+      { head: 'VMs', classes: 'number', cell: (host) => formatNumber(host.vms) },
       {
         head: 'Memory',
         classes: 'number',

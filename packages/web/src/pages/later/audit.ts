@@ -1,23 +1,24 @@
 /** The audit log: who did what, and who was refused. */
-import { gapText, parseHarmless } from '@n3x/cli/sdk/texts/audit-lines';
+import { gapText, parseSanitised } from '@n3x/cli/sdk/texts/audit-lines';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { useState } from 'preact/hooks';
 import { send } from '../../api/client.ts';
 import { useParameter } from '../../live/address.ts';
-import { governed } from '../../live/caller.ts';
+import { governedProjects } from '../../live/caller.ts';
 import { useWatched } from '../../live/reading.ts';
 import { ctl } from '../../parts/command.ts';
 import { age, badge, box, button, choice, notice, type View } from '../../parts/elements.ts';
 import { useListing } from '../../parts/listing.ts';
 import { empty, page } from '../../parts/page.ts';
 
-/** The lines at first, and after the user has asked for more. */
+/** The number of lines that are loaded at first, and after the user has asked for more. */
 const LINES = 100;
 const LINES_MAX = 5000;
 
 type Line = RouteResult<'getAudit'>;
 
-function missing(line: Line): string[] {
+/** Returns the warnings about missing audit lines that this line of the answer implies. */
+function gapWarnings(line: Line): string[] {
   if (line.type === 'gap') return line.reason === 'start' ? [] : [gapText(line.host, line)];
   if (line.type === 'lost') return [`host ${line.host} could not keep ${line.count} lines`];
   return line.type === 'warning' ? [line.message] : [];
@@ -27,9 +28,13 @@ function parsed(text: string) {
   const lines = text
     .split('\n')
     .filter(Boolean)
-    .map((line) => parseHarmless<Line>(line));
+    .map((line) => parseSanitised<Line>(line));
   const items = lines.flatMap((line, at) => (line.type === 'change' || line.type === 'access' ? { ...line, at } : []));
-  return { items: items.reverse(), gaps: lines.flatMap(missing), hasMore: lines.some(({ type }) => type === 'more') };
+  return {
+    items: items.reverse(),
+    gaps: lines.flatMap(gapWarnings),
+    hasMore: lines.some(({ type }) => type === 'more'),
+  };
 }
 
 /** The page. A read asks every host, so it repeats only on request. */
@@ -38,7 +43,7 @@ export function AuditPage(): View {
   const [chosen, choose] = useParameter('project');
   const [limit, setLimit] = useState(LINES);
   const [round, setRound] = useState(0);
-  const scopes = governed();
+  const scopes = governedProjects();
   const project = chosen || scopes[0] || undefined;
   const query = { project, limit, refused: only === 'refused' };
   const reading = useWatched(

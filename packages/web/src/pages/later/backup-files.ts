@@ -15,25 +15,31 @@ import { announce } from '../../parts/dialog.ts';
 import { age, box, card, choice, dim, link, notice, type View } from '../../parts/elements.ts';
 import { empty, loaded, page } from '../../parts/page.ts';
 import { actionColumn, table } from '../../parts/table.ts';
-import { filesAddress, type Place } from '../files-button.ts';
+import { type FileLocation, filesAddress } from '../files-button.ts';
 
-/** In ms. The host may have to build and emulate its reader. */
+/**
+ * Time limit in ms of the requests. The host may first have to build the VM that reads the files, and may have to
+ * emulate it.
+ */
 const timeoutMs = 600_000;
 const ROWS = 250;
-/** A download needs the session's header, so the browser holds all of it before it saves it. */
+/**
+ * Maximum size of a download. A download needs the session's header, so the page fetches it, and holds all of it in
+ * memory before saving it.
+ */
 const BYTES_MAX = 2 ** 30;
 /** Time in ms that the browser gets to begin saving. */
 const SAVE_MS = 60_000;
 
 async function fetchWhole(
-  query: Place,
+  query: FileLocation,
   expected: number,
-  over: AbortController,
+  controller: AbortController,
   progress: (bytes: number) => void,
 ): Promise<Blob> {
   const tooLarge = new N3xError('N3X_REFUSED', 'it has over 1 GiB: use "n3xctl backup get"');
   if (expected > BYTES_MAX) throw tooLarge;
-  const answer = await send('getBackupFile', { timeoutMs, query }, over.signal);
+  const answer = await send('getBackupFile', { timeoutMs, query }, controller.signal);
   const parts: BlobPart[] = [];
   let bytes = 0;
   try {
@@ -44,33 +50,34 @@ async function fetchWhole(
       progress(bytes);
     }
   } catch (error) {
+    // Ask n3xd why the download broke off. That request rejects with the real error.
     if (error !== tooLarge)
-      await call('listBackupFiles', { timeoutMs, query: { ...query, why: 'broken' } }, over.signal);
+      await call('listBackupFiles', { timeoutMs, query: { ...query, why: 'broken' } }, controller.signal);
     throw error;
   }
   return new Blob(parts, { type: 'application/octet-stream' });
 }
 
-function Download({ place, file }: { place: Place; file: GuestFile }): View {
+function Download({ place, file }: { place: FileLocation; file: GuestFile }): View {
   const [bytes, setBytes] = useState<number>();
   const name = `${place.path.split('/').at(-1) || 'files'}${file.type === 'directory' ? '.tar' : ''}`;
   const running = useRef<AbortController | null>(null);
-  // The next list would wait for a download that nobody sees.
+  // Abort the download when its button disappears. Otherwise the next directory listing would wait for it.
   useEffect(() => () => running.current?.abort(), []);
   const onClick = async () => {
     if (bytes !== undefined) return running.current?.abort();
-    const over = new AbortController();
-    running.current = over;
+    const controller = new AbortController();
+    running.current = controller;
     setBytes(0);
     try {
-      const href = URL.createObjectURL(await fetchWhole(place, file.bytes, over, setBytes));
+      const href = URL.createObjectURL(await fetchWhole(place, file.bytes, controller, setBytes));
       Object.assign(document.createElement('a'), { href, download: name }).click();
       setTimeout(() => URL.revokeObjectURL(href), SAVE_MS);
     } catch (error) {
-      if (over.signal.aborted) announce('warn', `Download ${name}: cancelled`);
+      if (controller.signal.aborted) announce('warn', `Download ${name}: cancelled`);
       else announce('bad', `Download ${name}: failed`, [problemOf(error).message]);
     }
-    over.abort();
+    controller.abort();
     setBytes(undefined);
   };
   if (file.type !== 'file' && file.type !== 'directory') return null;
@@ -82,7 +89,7 @@ function Download({ place, file }: { place: Place; file: GuestFile }): View {
 }
 
 /** Links to the directories above a path. */
-function trail(place: Place): View {
+function breadcrumbs(place: FileLocation): View {
   const parts = place.path.split('/').filter(Boolean);
   const links = ['Top', ...parts].map((name, depth) => [
     depth > 0 && dim('/'),
@@ -91,8 +98,11 @@ function trail(place: Place): View {
   return h('nav', { class: 'actions', 'aria-label': 'Path' }, links);
 }
 
-function directory(place: Place, { files, total }: BackupFiles, offset: number): View {
-  const inside = ({ name }: GuestFile): Place => ({ ...place, path: `${place.path.replace(/\/$/, '')}/${name}` });
+function directory(place: FileLocation, { files, total }: BackupFiles, offset: number): View {
+  const inside = ({ name }: GuestFile): FileLocation => ({
+    ...place,
+    path: `${place.path.replace(/\/$/, '')}/${name}`,
+  });
   const nameCell = (one: GuestFile) =>
     one.type === 'directory' || one.type === 'link' ? link(filesAddress(inside(one)), fileName(one)) : fileName(one);
   return [
@@ -119,7 +129,7 @@ function directory(place: Place, { files, total }: BackupFiles, offset: number):
   ];
 }
 
-function content(place: Place, list: BackupFiles, offset: number): View {
+function content(place: FileLocation, list: BackupFiles, offset: number): View {
   const { file, filesystems, notes } = list;
   const views = filesystems.map((one): [string, View] => [one.name, filesystemText(one)]);
   const choose = (filesystem: string) => go(filesAddress({ ...place, filesystem, path: '/' }));
@@ -149,7 +159,7 @@ export function BackupFilesPage({ name }: { name: string }): View {
   const backup = name.length === 64 ? name.slice(0, 8) : name;
   return page(
     { title: 'Files', parent: ['/backups', 'Backups'], command: ctl('backup files', backup, place.path, ...words) },
-    trail(place),
+    breadcrumbs(place),
     loaded(reading, (list) => content({ ...place, ...list.source }, list, offset)),
   );
 }

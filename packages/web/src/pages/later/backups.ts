@@ -46,7 +46,10 @@ function backupActions(one: BackupView): View {
   ];
 }
 
-/** Each list runs restic. So it is read again only when `version` changes, and not for the progress of a job. */
+/**
+ * The table of stored backups. Each listing runs restic, so it is reloaded only when `version` changes, and not for the
+ * progress of a job.
+ */
 function Stored({ vm, version }: { vm: string | undefined; version: string }): View {
   const reading = useWatched(
     version,

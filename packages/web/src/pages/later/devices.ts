@@ -1,4 +1,4 @@
-/** Devices and shared folders, and the hardware that hosts offer. */
+/** The Devices page: the cluster's devices and shared folders, and the PCI and USB hardware of one host. */
 
 import { deviceUseText } from '@n3x/cli/sdk/texts/device-use';
 import type { DeviceView, HardwareView } from '@n3x/core/api/device-routes';
@@ -58,7 +58,7 @@ function Hardware({ hosts }: { hosts: readonly string[] }): View {
   ];
 }
 
-function deletion({ name }: DeviceView): View {
+function deleteButton({ name }: DeviceView): View {
   return action({
     label: 'Delete',
     needs: 'device.delete',
@@ -93,7 +93,7 @@ export function DevicesPage(): View {
           classes: 'prose',
           cell: ({ mappings }) => mappings.map((one) => box('', `${one.host}: ${mappingText(one)}`)),
         },
-        actionColumn(deletion),
+        actionColumn(deleteButton),
       ],
     }),
     hosts && h(Hardware, { hosts }),

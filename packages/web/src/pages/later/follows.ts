@@ -1,4 +1,7 @@
-/** The list of follows, and the page of one. */
+/**
+ * The page that lists the follows, and the detail page of one follow. A follow keeps hosts and collections at the
+ * newest commit of a Git branch.
+ */
 import { formatSpan, formatTime } from '@n3x/cli/sdk/texts/age';
 import {
   approvalText,
@@ -25,7 +28,10 @@ import { type Column, table } from '../../parts/table.ts';
 import { count } from '../../parts/words.ts';
 import { LastEvents } from '../events/table.ts';
 
-/** What a commit waits for, and drift, follow from other objects. The clock covers the window and the rarer kinds. */
+/**
+ * Reload on changes to rollouts and VMs too, because drift and the reason why a commit waits depend on them. The clock
+ * covers the maintenance window and the rarer kinds of object.
+ */
 const TRIGGERS: readonly Trigger[] = ['follow', 'rollout', 'rollouthost', 'vm', 'vmset', 'clock'];
 
 const STATES: Readonly<Record<FollowView['state'], readonly [Tone, title: string]>> = {
@@ -40,13 +46,12 @@ const STATES: Readonly<Record<FollowView['state'], readonly [Tone, title: string
 };
 const RESULTS: Partial<Record<Outcome['result'], Tone>> = { deployed: 'good', replaced: 'quiet' };
 
-/** A deployed commit has a message only if it has left something out. */
+/** Returns the badge colour. A deployed commit has a message only if part of it was left out, so that is a warning. */
 const toneOf = ({ state, message }: FollowView): Tone => (state === 'current' && message ? 'warn' : STATES[state][0]);
-const stateOf = (follow: FollowView) => badge(toneOf(follow), follow.state);
+const stateBadge = (follow: FollowView) => badge(toneOf(follow), follow.state);
 const commitId = (commit: string | null | undefined) => commit && h('code', { title: commit }, shortCommit(commit));
-const named = ({ commit, subject }: NamedCommit): View => [commitId(commit), ' ', subject];
+const commitWithSubject = ({ commit, subject }: NamedCommit): View => [commitId(commit), ' ', subject];
 
-/** The list. */
 export function FollowsPage(): View {
   return page(
     { title: 'Follows', command: ctl('follow list') },
@@ -61,7 +66,7 @@ export function FollowsPage(): View {
       ),
       columns: [
         { head: 'Name', cell: (one) => objectLink('follow', one.name) },
-        { head: 'State', cell: stateOf },
+        { head: 'State', cell: stateBadge },
         { head: 'Deployed', cell: (one) => commitId(one.deployed?.commit) },
         { head: 'Pending', cell: (one) => commitId(one.change?.commit) },
         { head: 'Details', classes: 'prose', cell: (one) => [prose(one.message), box('dim', one.settings.flake)] },
@@ -70,8 +75,8 @@ export function FollowsPage(): View {
   );
 }
 
-/** The dialog keeps the commit that it has shown, so it never approves a newer one. */
-function approve(follow: FollowDetail): View {
+/** The Approve button. Its dialog sends the commit that it has shown, so it never approves a newer one. */
+function approveButton(follow: FollowDetail): View {
   const { name, approval, change, outcomes } = follow;
   if (approval === null) return null;
   const { commit } = approval;
@@ -83,7 +88,7 @@ function approve(follow: FollowDetail): View {
     names: [name],
     confirm: {
       verb: `follow approve --commit ${shortCommit(commit)}`,
-      effect: [h('p', null, 'Commit ', named({ commit, subject })), h('ul', null, lines)],
+      effect: [h('p', null, 'Commit ', commitWithSubject({ commit, subject })), h('ul', null, lines)],
       danger: true,
     },
     run: () => call('approveFollow', { params: { name }, body: { commit } }),
@@ -98,7 +103,7 @@ function actions(follow: FollowDetail): View {
     ? ['Commit ', commitId(change.commit), change.hasBegun ? ' goes on.' : ' is planned again, and loses any approval.']
     : 'This deploys the head of the branch, also if it has failed before, and undoes changes by hand.';
   return [
-    approve(follow),
+    approveButton(follow),
     action({ ...when(state !== 'paused'), label: 'Pause', run: () => call('pauseFollow', { params }) }),
     action({
       ...when(state === 'paused' || state === 'failed' || state === 'current'),
@@ -110,6 +115,7 @@ function actions(follow: FollowDetail): View {
   ];
 }
 
+/** Describes the window for reboots and restarts, and when it next opens or closes. */
 function windowOf({ settings: { window }, opening }: FollowView): View {
   if (window === undefined) return 'none, so reboots and restarts do not wait';
   const { days, from, until, timeZone } = window;
@@ -124,7 +130,7 @@ function windowOf({ settings: { window }, opening }: FollowView): View {
   ];
 }
 
-function branch(follow: FollowDetail): View {
+function branchCard(follow: FollowDetail): View {
   const { settings, deployed, change, key, hosts, objects } = follow;
   const drifted = (rows: readonly { drift: string | null }[], noun: string) => {
     const { length } = rows.filter(({ drift }) => drift !== null);
@@ -136,8 +142,8 @@ function branch(follow: FollowDetail): View {
     null,
     fields({
       Flake: code(settings.flake),
-      Deployed: deployed ? [named(deployed), ' ', dim(age(deployed.atMs, ' ago'))] : 'no commit yet',
-      Pending: change && [named(change), ' ', dim('for ', age(change.sinceMs))],
+      Deployed: deployed ? [commitWithSubject(deployed), ' ', dim(age(deployed.atMs, ' ago'))] : 'no commit yet',
+      Pending: change && [commitWithSubject(change), ' ', dim('for ', age(change.sinceMs))],
       Rollout: objectLink('rollout', change?.rollout),
       Drift: drift && badge('warn', drift),
       Window: windowOf(follow),
@@ -148,8 +154,8 @@ function branch(follow: FollowDetail): View {
   );
 }
 
-/** The columns that hosts and objects share. */
-function place<Row extends FollowedHost | FollowedObject>(pending: (row: Row) => string): Column<Row>[] {
+/** The columns that the tables of hosts and of objects share. */
+function sharedColumns<Row extends FollowedHost | FollowedObject>(pending: (row: Row) => string): Column<Row>[] {
   return [
     { head: 'Commit', cell: (one) => commitId(one.commit) },
     {
@@ -166,10 +172,11 @@ function place<Row extends FollowedHost | FollowedObject>(pending: (row: Row) =>
   ];
 }
 
-function places({ hosts, objects }: FollowDetail): View {
-  const isCalm = ({ pending, drift, behind }: FollowedHost | FollowedObject) => Number(!pending && !drift && !behind);
-  const newsFirst = <Row extends FollowedHost | FollowedObject>(rows: readonly Row[]) =>
-    rows.toSorted((a, b) => isCalm(a) - isCalm(b));
+/** The tables of the followed hosts and objects. Rows that are pending, drifted or behind come first. */
+function hostAndObjectCards({ hosts, objects }: FollowDetail): View {
+  const sortRank = ({ pending, drift, behind }: FollowedHost | FollowedObject) => Number(!pending && !drift && !behind);
+  const unsettledFirst = <Row extends FollowedHost | FollowedObject>(rows: readonly Row[]) =>
+    rows.toSorted((a, b) => sortRank(a) - sortRank(b));
   return [
     hosts.length > 0 &&
       card(
@@ -177,10 +184,10 @@ function places({ hosts, objects }: FollowDetail): View {
         null,
         table({
           label: 'Hosts',
-          rows: newsFirst(hosts),
+          rows: unsettledFirst(hosts),
           long: false,
           id: (one) => one.name,
-          columns: [{ head: 'Host', cell: (one) => objectLink('host', one.name) }, ...place(hostPendingText)],
+          columns: [{ head: 'Host', cell: (one) => objectLink('host', one.name) }, ...sharedColumns(hostPendingText)],
         }),
       ),
     objects.length > 0 &&
@@ -189,7 +196,7 @@ function places({ hosts, objects }: FollowDetail): View {
         null,
         table({
           label: 'Objects',
-          rows: newsFirst(objects),
+          rows: unsettledFirst(objects),
           long: false,
           id: ({ kind, name }) => `${kind}/${name}`,
           columns: [
@@ -201,7 +208,7 @@ function places({ hosts, objects }: FollowDetail): View {
               ],
             },
             { head: 'Collection', cell: (one) => one.collection },
-            ...place(objectPendingText),
+            ...sharedColumns(objectPendingText),
           ],
         }),
       ),
@@ -251,14 +258,14 @@ export function FollowPage({ name }: { name: string }): View {
       title: name,
       parent: ['/follows', 'Follows'],
       command: ctl('follow show', name),
-      state: data && stateOf(data),
+      state: data && stateBadge(data),
       actions: data && actions(data),
     },
     loaded(reading, (follow) => [
       notice(toneOf(follow), STATES[follow.state][1], follow.message && prose(follow.message)),
-      branch(follow),
+      branchCard(follow),
       notes(follow),
-      places(follow),
+      hostAndObjectCards(follow),
       card('Last commits', null, commits(follow)),
       h(LastEvents, { about: { kind: 'follow', name } }),
     ]),

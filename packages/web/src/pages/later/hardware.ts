@@ -1,4 +1,4 @@
-/** The tab Hardware of a VM: each part with its present value, and the forms that change it. */
+/** The Hardware tab of a VM: each part with its value, and the buttons that open the forms to change it. */
 
 import { cardAddresses, cardPlace, portText } from '@n3x/cli/sdk/texts/attachment-text';
 import { filesText } from '@n3x/cli/sdk/texts/guest-text';
@@ -21,14 +21,14 @@ import { objectLink } from '../../parts/objects.ts';
 import { prose } from '../../parts/page.ts';
 import { actionColumn, table } from '../../parts/table.ts';
 import { count } from '../../parts/words.ts';
-import { formButton, type Opener } from '../form-button.ts';
+import { type FormButtonProps, formButton } from '../form-button.ts';
 import { volumeSize } from '../volumes.ts';
 
 /** A part, its value, and its buttons. */
 type Row = readonly [name: string, value: View, buttons?: View];
 
 /** A button for `vm update`. For a VM of a set, it changes the set. */
-function updateButton({ name, memberOf }: VmView, label: string, about: string, form: Opener['form']): View {
+function updateButton({ name, memberOf }: VmView, label: string, about: string, form: FormButtonProps['form']): View {
   const needs = memberOf ? 'vmset.update' : 'vm.update';
   return formButton({ label, about, needs, target: { name: memberOf?.set ?? name }, form });
 }
@@ -36,12 +36,12 @@ function updateButton({ name, memberOf }: VmView, label: string, about: string, 
 const removeButton = (vm: VmView, list: List, position: number, what: string): View =>
   updateButton(vm, 'Remove', what, (forms) => forms.removeItem(vm, list, position, what));
 
-/** The parts of a value. Those after the first matter less. */
+/** Shows a main value, followed by dimmed details. Empty details are left out. */
 function detailed(first: View, ...others: readonly View[]): View {
   return box('details', h('span', null, first), ...others.filter(Boolean).map((one) => dim(one)));
 }
 
-function section(title: string, buttons: View, rows: readonly Row[], without = 'None.'): View {
+function section(title: string, buttons: View, rows: readonly Row[], emptyText = 'None.'): View {
   return card(
     title,
     box('actions', buttons),
@@ -49,7 +49,7 @@ function section(title: string, buttons: View, rows: readonly Row[], without = '
       label: title,
       rows,
       id: ([name]) => name,
-      empty: h('p', null, dim(without)),
+      empty: h('p', null, dim(emptyText)),
       columns: [
         { head: 'Part', classes: 'part', cell: ([name]) => name },
         { head: 'Value', classes: 'prose', cell: ([, value]) => value },
@@ -59,7 +59,7 @@ function section(title: string, buttons: View, rows: readonly Row[], without = '
   );
 }
 
-/** The last words of the fields that each row shows. */
+/** The spec fields that each row shows, by the last segment of their path. */
 const PART_FIELDS: Readonly<Record<Part, readonly string[]>> = {
   Processors: ['vcpu', 'cpu'],
   Memory: ['memoryMib'],
@@ -70,6 +70,7 @@ const PART_FIELDS: Readonly<Record<Part, readonly string[]>> = {
   'Card model': ['nic', 'netQueues'],
 };
 
+/** Returns the remark "from the next start" if one of `fields` has a pending change. */
 const pendingMark = ({ pending }: VmView, fields: readonly string[]): View =>
   pending?.fields.some((field) => fields.includes(field.split('.').at(-1) ?? '')) && 'from the next start';
 
@@ -113,7 +114,7 @@ function systemRows(vm: VmView, source: InlineSource): Row[] {
 
 function disks(vm: VmView, { volumes, boot, ...source }: InlineSource): View {
   const target = { project: vm.project };
-  const isOwn = vm.memberOf === undefined;
+  const isOutsideSet = vm.memberOf === undefined;
   const rows = (vm.volumes ?? []).map((disk): Row => {
     const { name, fsType, pool, place } = disk;
     if (isMachineVolume(disk)) return [name, dim(name.endsWith('tpm') ? 'The state of its TPM' : 'Its UEFI variables')];
@@ -142,7 +143,7 @@ function disks(vm: VmView, { volumes, boot, ...source }: InlineSource): View {
           target,
           form: (forms) => forms.diskBackups(disk),
         }),
-        isOwn &&
+        isOutsideSet &&
           formButton({
             label: 'Detach',
             about,
@@ -154,11 +155,12 @@ function disks(vm: VmView, { volumes, boot, ...source }: InlineSource): View {
     ];
   });
   const add =
-    isOwn && formButton({ label: 'Add disk', needs: 'volume.create', target, form: (forms) => forms.addDisk(vm) });
+    isOutsideSet &&
+    formButton({ label: 'Add disk', needs: 'volume.create', target, form: (forms) => forms.addDisk(vm) });
   return section('Disks', add, rows, `The guest ${filesText({ ...source, volumes, boot }, [], 'a disk at /')}.`);
 }
 
-/** The disks that the VM has had. They take space until somebody deletes them. */
+/** The VM's former disks. They take space until somebody deletes them. */
 function Detached({ vm }: { vm: VmView }): View {
   const { data } = useRead('listVolumes', { query: LOCAL }, ['volume']);
   const target = { project: vm.project };
@@ -195,7 +197,7 @@ function Detached({ vm }: { vm: VmView }): View {
   return own.length > 0 && section('Detached disks', null, own.map(rowOf));
 }
 
-function cards(vm: VmView, { interfaces }: InlineSource): View {
+function networkCards(vm: VmView, { interfaces }: InlineSource): View {
   const rows = interfaces.map((one, at): Row => {
     const about = `card ${at + 1}`;
     return [
@@ -254,8 +256,14 @@ function devices(vm: VmView, { devices = [], shares = [] }: InlineSource): View 
   return section('Devices and shared folders', buttons, rows);
 }
 
-/** n3x knows only what the evaluation of the flake has told it. */
-function ofFlake(vm: VmView, { ref, attribute, networks = [] }: Exclude<VmView['spec']['source'], InlineSource>): View {
+/**
+ * The tab's content for a VM that its own flake defines. n3x knows only the hardware that evaluating the flake
+ * reported.
+ */
+function flakeHardware(
+  vm: VmView,
+  { ref, attribute, networks = [] }: Exclude<VmView['spec']['source'], InlineSource>,
+): View {
   const { evaluated } = vm.status;
   const { vcpu, memoryMib } = evaluated ?? vm.spec;
   const remark = evaluated === undefined && 'reserved until its first build';
@@ -283,7 +291,7 @@ function ofFlake(vm: VmView, { ref, attribute, networks = [] }: Exclude<VmView['
   ];
 }
 
-/** The tab. */
+/** Shows the hardware as it will be once the pending changes take effect. */
 export function Hardware({ vm: present }: { vm: VmView }): View {
   const vm = asWanted(present);
   const { memberOf, collection, spec } = vm;
@@ -305,12 +313,12 @@ export function Hardware({ vm: present }: { vm: VmView }): View {
         'Make each change there too, because their next apply restores what they say.',
       ),
     source.kind === 'flake'
-      ? ofFlake(vm, source)
+      ? flakeHardware(vm, source)
       : [
           section('System', null, systemRows(vm, source)),
           disks(vm, source),
           h(Detached, { vm }),
-          cards(vm, source),
+          networkCards(vm, source),
           ports(vm, source),
           source.hypervisor === 'qemu' && devices(vm, source),
         ],

@@ -1,4 +1,4 @@
-/** The machines that run the installer, below the list of hosts. */
+/** The card below the list of hosts that shows the machines that run the installer. */
 import { installText, type NewMachine, newMachines } from '@n3x/cli/sdk/texts/install-text';
 import { disksText } from '@n3x/core/model/host/hardware-text';
 import { roughSizeMib } from '@n3x/core/model/quantity';
@@ -7,7 +7,7 @@ import { card, code, type View } from '../../parts/elements.ts';
 import { actionColumn, table } from '../../parts/table.ts';
 import { formButton } from '../form-button.ts';
 
-/** Empty while there is no such machine. */
+/** Renders nothing while no machine runs the installer. */
 export function NewMachines(): View {
   const { data } = useRead('getDiscovery', {}, ['install', 'clock']);
   const rows = data === undefined ? [] : newMachines(data);

@@ -1,4 +1,4 @@
-/** The pages that the first view does not contain. */
+/** Re-exports the pages that the web UI loads on demand instead of at startup. */
 export { AuditPage } from './audit.ts';
 export { BackupFilesPage } from './backup-files.ts';
 export { Backups, BackupsPage } from './backups.ts';

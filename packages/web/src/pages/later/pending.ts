@@ -12,15 +12,17 @@ type Row = Omit<PendingChange, 'waitsFor'> & { readonly waitsFor: PendingChange[
 
 const partOf = ({ name, flag }: Row) => (flag ? labelOf(flag) : name);
 
-/** `vm revert`. It starts from the newest spec, so that the changes of others stay. */
+/**
+ * Drops the named pending changes, or all if `changes` is empty, like `vm revert`. It fetches the newest spec first, so
+ * that other users' changes are kept.
+ */
 async function revert(name: string, changes: readonly string[]): Promise<unknown> {
   const vm = await call('getVm', { params: { name } });
   await call('updateVm', { params: { name }, body: { spec: revertedSpec(vm, changes), ifGeneration: vm.generation } });
-  // Its notes would only repeat the list.
+  // Discard the response: its notes would only repeat the list of pending changes.
   return {};
 }
 
-/** The list. */
 export function Pending({ vm }: { vm: VmView }): View {
   const { name, pending, power } = vm;
   const target = { name };

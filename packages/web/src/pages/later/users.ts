@@ -1,4 +1,4 @@
-/** The users with their roles, and all keys. */
+/** The Users page: the users with their roles, and all API keys. */
 
 import { formatSpan, formatTime } from '@n3x/cli/sdk/texts/age';
 import type { KeyView } from '@n3x/core/api/user-schemas';

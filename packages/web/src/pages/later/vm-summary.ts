@@ -1,4 +1,4 @@
-/** What people look for first on the page of a VM. */
+/** The summary card on the page of a VM: addresses, consoles, last backup, snapshots, high availability and memory. */
 import { formatSpan } from '@n3x/cli/sdk/texts/age';
 import { portText } from '@n3x/cli/sdk/texts/attachment-text';
 import type { GuestReport } from '@n3x/core/api/guest-routes';
@@ -15,19 +15,19 @@ import { formButton } from '../form-button.ts';
 import { isShown, replicaProblems, snapshotButton } from '../snapshots.ts';
 import { ifHostDies, isHighlyAvailable } from '../vm/if-host-dies.ts';
 
-/** The VM, and what its guest has said. */
+/** The VM, and its guest's report. */
 export interface SummaryProps {
   readonly vm: VmView;
   readonly guest: GuestReport | null | undefined;
 }
 
-/** QEMU gives these to every guest with user networking. Nobody outside reaches them. */
+/** QEMU gives these addresses to every guest with user networking. They are unreachable from outside. */
 const BEHIND_NAT = /^(?:10\.0\.2\.|fec0:)/;
-/** Addresses that are taken from the guest. One that runs containers has many. */
-const SAID_MAX = 2;
+/** Maximum number of guest-reported addresses to show. A guest that runs containers has many. */
+const REPORTED_MAX = 2;
 
-const tab = ({ name }: VmView, which: string, text: View) => link(`/vms/${name}?tab=${which}`, text);
-const unbroken = (port: VmView['ports'][number]) => portText(port).replaceAll(' ', '\u00a0');
+const tabLink = ({ name }: VmView, which: string, text: View) => link(`/vms/${name}?tab=${which}`, text);
+const nonBreakingPortText = (port: VmView['ports'][number]) => portText(port).replaceAll(' ', '\u00a0');
 const remark = (...children: View[]) => box('dim', ...children);
 
 function addresses({ vm, guest }: SummaryProps): View {
@@ -35,16 +35,17 @@ function addresses({ vm, guest }: SummaryProps): View {
   const cards = spec.source.kind === 'inline' ? spec.source.interfaces : undefined;
   const hasOnlyNat = cards?.every(({ type }) => type === 'user') === true;
   const known = addressTexts(vm);
-  const said = (hasOnlyNat ? [] : (guest?.addresses ?? [])).flatMap(({ address }) =>
+  const reported = (hasOnlyNat ? [] : (guest?.addresses ?? [])).flatMap(({ address }) =>
     BEHIND_NAT.test(address) ? [] : address,
   );
-  const shown = known.length > 0 ? known : said.slice(0, SAID_MAX);
+  const shown = known.length > 0 ? known : reported.slice(0, REPORTED_MAX);
   const none = cards?.length === 0 ? 'no network' : hasOnlyNat ? 'none, behind NAT' : 'not known yet';
   return [
     shown.length === 0 ? box('', none) : shown.map((address) => box('', h('code', null, address))),
     known.length === 0 && shown.length > 0 && remark('reported by the guest'),
-    ports.length > 0 && remark(`Ports${hostName ? ` of ${hostName}` : ''}: ${ports.map(unbroken).join(', ')}`),
-    hasOnlyNat && ports.length === 0 && box('', tab(vm, 'hardware', 'Add a network or a port')),
+    ports.length > 0 &&
+      remark(`Ports${hostName ? ` of ${hostName}` : ''}: ${ports.map(nonBreakingPortText).join(', ')}`),
+    hasOnlyNat && ports.length === 0 && box('', tabLink(vm, 'hardware', 'Add a network or a port')),
   ];
 }
 
@@ -54,7 +55,12 @@ function lastBackup(vm: VmView): View {
   const state = vm.copies?.backup?.state;
   const trouble = failure ? 'the last one failed' : state === 'late' && 'late';
   return [
-    box('', tab(vm, 'backups', newest ? age(newest.atMs, ' ago') : 'never'), ' ', trouble && badge('warn', trouble)),
+    box(
+      '',
+      tabLink(vm, 'backups', newest ? age(newest.atMs, ' ago') : 'never'),
+      ' ',
+      trouble && badge('warn', trouble),
+    ),
     remark(
       [newest && `in ${newest.target}`, (state ?? 'unplanned') === 'unplanned' && 'no schedule']
         .filter(Boolean)
@@ -68,11 +74,14 @@ function SnapshotCount({ vm }: { vm: VmView }): View {
   const all = data?.items.filter((one) => isShown(one) && one.state === 'ready') ?? [];
   const newest = all.at(-1);
   const text = newest ? [`${all.length}, the newest `, age(newest.atMs, ' ago')] : 'none';
-  return box('between', data && tab(vm, 'snapshots', text), snapshotButton(vm.name));
+  return box('between', data && tabLink(vm, 'snapshots', text), snapshotButton(vm.name));
 }
 
-/** The setting alone protects nothing: a failover needs a replica. */
-function outlook(vm: VmView): View {
+/**
+ * Describes what happens if the VM's host dies. The failover setting alone protects nothing: a failover needs a
+ * replica.
+ */
+function failoverOutlook(vm: VmView): View {
   const { maxLossSeconds } = vm.spec;
   if (maxLossSeconds === undefined) return ifHostDies(vm);
   if (!vm.replicas?.newest) return 'it has no replica yet, so it cannot fail over';
@@ -82,10 +91,10 @@ function outlook(vm: VmView): View {
 
 function availability(vm: VmView): View {
   const { name, pending } = vm;
-  // The host of a running guest first has to arm its fence.
+  // For a running guest, failover takes effect only once the host confirms its fencing watchdog.
   const isArming = pending?.fields.includes('failover') === true && pending.spec.failover === 'restart';
   const isOn = isArming || isHighlyAvailable(vm);
-  const state = isOn ? outlook(vm) : 'if its host dies, it waits for that host';
+  const state = isOn ? failoverOutlook(vm) : 'if its host dies, it waits for that host';
   return [
     box(
       'actions',
@@ -112,12 +121,14 @@ function memory({ vm, guest }: SummaryProps): View {
   ];
 }
 
-/** The card. */
 export function Summary(props: SummaryProps): View {
   const { vm } = props;
   const parts = {
     Addresses: addresses(props),
-    Console: [hasScreen(vm.spec) && box('', tab(vm, 'screen', 'Open VNC')), box('', tab(vm, 'console', 'Open serial'))],
+    Console: [
+      hasScreen(vm.spec) && box('', tabLink(vm, 'screen', 'Open VNC')),
+      box('', tabLink(vm, 'console', 'Open serial')),
+    ],
     'Last backup': lastBackup(vm),
     Snapshots: vm.volumes ? h(SnapshotCount, { vm }) : dim('it has no disk'),
     'High availability': availability(vm),

@@ -1,4 +1,4 @@
-/** What a user can do with one VM, or with many. */
+/** The buttons that start, stop, migrate or delete one VM or a selection of VMs. */
 
 import type { VmBrief } from '@n3x/core/api/brief';
 import type { VmView } from '@n3x/core/api/schemas';
@@ -13,51 +13,55 @@ import { formButton } from '../form-button.ts';
 type Subject = Pick<VmBrief, 'name' | 'project' | 'power' | 'phase' | 'hostName' | 'movingTo'> &
   Pick<VmView, 'pending'>;
 
-/** The buttons for some VMs. Each acts only on those that it can change. `deleted` is called after a deletion, and `more` stands before Delete. */
+/**
+ * Returns the buttons for `vms`. Each button acts only on the VMs that it can change. `deleted` is called after a
+ * deletion, and `more` is inserted before Delete.
+ */
 export function vmActions(vms: readonly Subject[], deleted: () => void, more?: View): View {
   const [first] = vms;
   if (first === undefined) return null;
   const alone = vms.length === 1;
   const target = { project: first.project, ...(alone ? { name: first.name } : {}) };
-  const those = (fits: (vm: Subject) => boolean) => ({
+  const appliesTo = (fits: (vm: Subject) => boolean) => ({
     names: vms.filter(fits).map(({ name }) => name),
     noun: 'VM',
     target,
   });
   const guest = alone ? 'The guest' : 'Each guest';
-  const takesPending = alone && first.pending !== undefined && first.pending.problem === undefined;
-  const ending = (effect: string) =>
+  const appliesPending = alone && first.pending !== undefined && first.pending.problem === undefined;
+  // Builds the confirmation for an action that shuts the guest down, which also applies its pending changes.
+  const shutdownConfirm = (effect: string) =>
     ({
-      effect: `${guest} ${effect}${takesPending ? ' Its pending changes take effect.' : ''}`,
-      foretells: takesPending ? 'PendingTaken' : undefined,
+      effect: `${guest} ${effect}${appliesPending ? ' Its pending changes take effect.' : ''}`,
+      foretells: appliesPending ? 'PendingTaken' : undefined,
     }) as const;
   return [
     action({
-      ...those(({ power, phase }) => power === 'stopped' || phase === 'stopped' || phase === 'failed'),
+      ...appliesTo(({ power, phase }) => power === 'stopped' || phase === 'stopped' || phase === 'failed'),
       label: 'Start',
       needs: 'vm.start',
       run: (name) => call('startVm', { params: { name } }),
     }),
     action({
-      ...those(({ power, hostName }) => power === 'running' && hostName !== null),
+      ...appliesTo(({ power, hostName }) => power === 'running' && hostName !== null),
       label: 'Restart',
       needs: 'vm.restart',
-      confirm: { verb: 'vm restart', ...ending('shuts down now and boots again.') },
+      confirm: { verb: 'vm restart', ...shutdownConfirm('shuts down now and boots again.') },
       run: (name) => call('restartVm', { params: { name } }),
     }),
     action({
-      ...those(({ power, phase }) => power === 'running' || phase === 'stopping'),
+      ...appliesTo(({ power, phase }) => power === 'running' || phase === 'stopping'),
       label: 'Stop',
       needs: 'vm.stop',
       confirm: {
         verb: 'vm stop',
-        ...ending('shuts down and stays stopped. Its volumes stay.'),
+        ...shutdownConfirm('shuts down and stays stopped. Its volumes stay.'),
         option: ['Hard stop: kill it now, as in a power cut', '--force'],
       },
       run: (name, force) => call('stopVm', { params: { name }, query: force ? { force: 'true' } : {} }),
     }),
     action({
-      ...those(({ movingTo }) => movingTo !== undefined),
+      ...appliesTo(({ movingTo }) => movingTo !== undefined),
       label: 'Cancel migration',
       needs: 'vm.migrate',
       run: (name) => call('cancelMigration', { params: { name } }),
@@ -65,12 +69,12 @@ export function vmActions(vms: readonly Subject[], deleted: () => void, more?: V
     box(
       'rare',
       action({
-        ...those(({ power, hostName }) => power === 'running' && hostName !== null),
+        ...appliesTo(({ power, hostName }) => power === 'running' && hostName !== null),
         label: 'Reset',
         needs: 'vm.restart',
         confirm: {
           verb: 'vm reset',
-          ...ending('is killed and boots again. It loses unsaved data, as in a power cut.'),
+          ...shutdownConfirm('is killed and boots again. It loses unsaved data, as in a power cut.'),
         },
         run: (name) => call('restartVm', { params: { name }, query: { force: 'true' } }),
       }),
@@ -86,7 +90,7 @@ export function vmActions(vms: readonly Subject[], deleted: () => void, more?: V
         }),
       more,
       action({
-        ...those(() => true),
+        ...appliesTo(() => true),
         label: 'Delete',
         needs: 'vm.delete',
         confirm: {
@@ -102,10 +106,10 @@ export function vmActions(vms: readonly Subject[], deleted: () => void, more?: V
   ];
 }
 
-/** The buttons on the page of a VM. On a phone, the rare ones wait behind a button. */
+/** The buttons on the page of a VM. On a phone, the rarely used ones are hidden behind a More button. */
 export function VmActionBar({ vm, more, deleted }: { vm: Subject; more: View; deleted(): void }): View {
   const [isOpen, setOpen] = useState(false);
-  // Whoever may not even restart it has too few buttons to fold any.
+  // A user who may not restart the VM has too few buttons to need the More button.
   const folds = useMay('vm.restart', { project: vm.project, name: vm.name });
   const toggle = { type: 'button', class: 'unfold', 'aria-expanded': isOpen, onClick: () => setOpen(!isOpen) } as const;
   return box('actions', vmActions([vm], deleted, more), folds && h('button', toggle, isOpen ? 'Less' : 'More'));

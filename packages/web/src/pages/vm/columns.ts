@@ -11,10 +11,13 @@ import { objectLink, vmBadge } from '../../parts/objects.ts';
 import type { Column } from '../../parts/table.ts';
 import { bytes, count } from '../../parts/words.ts';
 
-/** With more VMs, the table has only their sizes: the figures of all would be megabytes, every few seconds. */
+/**
+ * Above this number of VMs, the table shows only their configured sizes. Their usage data would be megabytes every few
+ * seconds.
+ */
 const MEASURED_MAX = 2000;
 
-const reachText = ({ addresses = [], ports = [] }: VmBrief) =>
+const addressesAndPorts = ({ addresses = [], ports = [] }: VmBrief) =>
   [...addresses, ...ports.map((port) => portText(port).replaceAll(' ', ''))].join(', ');
 
 /** The labels as `KEY=VALUE`. */
@@ -32,14 +35,16 @@ function why({ movingTo, move, message }: VmBrief): string {
   return movingTo ? `moves to ${movingTo}${move?.text ? `: ${move.text}` : ''}` : message;
 }
 
-/** The columns for these VMs, without those that would be empty. With `host`, all VMs are there. */
+/**
+ * Returns the columns for these VMs, without those that would be empty. Pass `host` if all the VMs are on that host.
+ */
 export function useVmColumns(all: readonly VmBrief[], host?: string): Column<VmBrief>[] {
   const { data, problem } = useRead('getUsage', all.length > MEASURED_MAX ? null : { query: { host } }, ['clock']);
   const usage = useMemo(() => new Map(problem ? [] : data?.items.map((one) => [one.name, one])), [data, problem]);
   const used = (vm: VmBrief): VmUsage | undefined => (vm.phase === 'stopped' ? undefined : usage.get(vm.name));
-  const busy = (vm: VmBrief) => used(vm)?.perSecond.cpuSeconds ?? undefined;
+  const busyCores = (vm: VmBrief) => used(vm)?.perSecond.cpuSeconds ?? undefined;
   const cpu = (vm: VmBrief): View => {
-    const cores = busy(vm);
+    const cores = busyCores(vm);
     return cores === undefined
       ? dim(count(vm.vcpu, 'vCPU'))
       : [`${Math.round((100 * cores) / vm.vcpu)}%`, dim(` of ${vm.vcpu}`)];
@@ -52,7 +57,7 @@ export function useVmColumns(all: readonly VmBrief[], host?: string): Column<VmB
     if (guestMemoryBytes === undefined) return h('span', { title }, bytes(memoryBytes), dim(' on host'));
     return h('span', { title }, bytes(guestMemoryBytes), dim(` of ${size}`));
   };
-  const has = useMemo(() => ({ reach: all.some(reachText), labels: all.some(labelsText) }), [all]);
+  const has = useMemo(() => ({ reach: all.some(addressesAndPorts), labels: all.some(labelsText) }), [all]);
   const columns: (Column<VmBrief> | false)[] = [
     { head: 'Name', cell: (vm) => objectLink('vm', vm.name), sort: (vm) => vm.name },
     { head: 'State', classes: 'word', cell: vmBadge, sort: (vm) => vm.phase },
@@ -63,15 +68,15 @@ export function useVmColumns(all: readonly VmBrief[], host?: string): Column<VmB
       cell: (vm) => objectLink('host', vm.hostName),
       sort: (vm) => vm.hostName ?? '',
     },
-    // A VM without figures comes after those with figures, by its size.
-    { head: 'CPU', classes: 'number share minor', cell: cpu, sort: (vm) => -(busy(vm) ?? -1 / vm.vcpu) },
+    // VMs without usage data sort last, by their size.
+    { head: 'CPU', classes: 'number share minor', cell: cpu, sort: (vm) => -(busyCores(vm) ?? -1 / vm.vcpu) },
     {
       head: 'Memory',
       classes: 'number amount minor',
       cell: memory,
       sort: (vm) => -(used(vm)?.guestMemoryBytes ?? used(vm)?.memoryBytes ?? -1 / vm.memoryMib),
     },
-    has.reach && { head: 'Addresses, ports', classes: 'address lines minor', cell: reachText },
+    has.reach && { head: 'Addresses, ports', classes: 'address lines minor', cell: addressesAndPorts },
     has.labels && { head: 'Labels', classes: 'lines minor', cell: labelsText },
     {
       head: 'Backup',

@@ -42,7 +42,7 @@ import { empty, loaded, page, prose } from '../../parts/page.ts';
 import { useTabs } from '../../parts/tabs.ts';
 import { count } from '../../parts/words.ts';
 import { LastEvents } from '../events/table.ts';
-import { formButton, type Opener } from '../form-button.ts';
+import { type FormButtonProps, formButton } from '../form-button.ts';
 import type { SummaryProps } from '../later/vm-summary.ts';
 import { Prune } from '../prune.ts';
 import { replicaState, Snapshots } from '../snapshots.ts';
@@ -65,7 +65,7 @@ const hasProcess = ({ phase, status }: VmView) =>
   ['starting', 'running', 'unhealthy', 'stopping'].includes(phase) && status.reason !== WAITS_FOR_VM;
 const usage = (vm: VmView) => h(Usage, { kind: 'vm', name: vm.name, isOff: !hasProcess(vm) });
 
-/** How far a live migration has copied the disks, or after them the memory. */
+/** Shows the progress of a live migration, which copies the disks first and then the memory. */
 function moveMeter({ moving }: VmView): View {
   const { doneMib = 0, totalMib = 0 } = (moving && 'step' in moving && moving.live?.progress) || {};
   return totalMib > 0 && meter(doneMib, totalMib, roughSizeMib, 'busy');
@@ -84,7 +84,7 @@ function notesCard(vm: VmView): View {
 function templateButton(vm: VmView): View {
   const { name, spec, volumes = [] } = vm;
   if (spec.source.kind !== 'inline' || spec.source.boot === undefined || volumes.every(isMachineVolume)) return null;
-  const form: Opener['form'] = (forms) => forms.makeTemplate(vm);
+  const form: FormButtonProps['form'] = (forms) => forms.makeTemplate(vm);
   return formButton({ label: 'Make a template', needs: 'vm.export', target: { name }, form });
 }
 
@@ -99,15 +99,21 @@ function settingButtons(vm: VmView): View {
   ];
 }
 
-/** A predecessor may be a set or be gone, so its link leads to the list. */
+/**
+ * Links to the VMs that this VM starts after. Each link leads to the filtered VM list, because the name may be a set or
+ * no longer exist.
+ */
 function startsAfter({ name, spec }: VmView): View {
   const limit = formatSpan(1000 * (spec.afterTimeoutSeconds ?? AFTER_TIMEOUT_SECONDS));
   const links = predecessorNames(name, spec).map((one, at) => [at > 0 && ', ', link(`/vms?q=${one}`, one)]);
   return links.length > 0 && [links, dim(` (waits at most ${limit})`)];
 }
 
-/** The reason for the state, and the way to its details. */
-function reasons(vm: VmView): View {
+/**
+ * The notices about the VM's state: the reason for its phase, pending changes, moves, and problems with quotas, mirrors
+ * and copies.
+ */
+function stateNotices(vm: VmView): View {
   const { name, phase, status, movingTo, moveFailure, overQuota, replaced, copies, mirrorProblem, standby } = vm;
   const log = phase === 'building' || status.reason.includes('Build') ? 'build' : 'console';
   const lacksPart = ['DeviceMissing', 'KeysPending', 'VolumesDiffer'].includes(status.reason);
@@ -148,7 +154,7 @@ function Overview({ vm }: { vm: VmView }): View {
   const { vcpu, memoryMib } = status.evaluated ?? spec;
   const { notes: _, ...annotations } = vm.annotations ?? {};
   return [
-    reasons(vm),
+    stateNotices(vm),
     vm.phase === 'pending' && h(Placement, { vm }),
     h(Summary, { vm, guest }),
     vm.annotations?.notes !== undefined && notesCard(vm),
@@ -240,7 +246,7 @@ export function VmPage({ name }: { name: string }): View {
   };
   const [tab, tabs] = useTabs<VmView>([
     { title: 'Overview', command: ctl('vm show', name), draw: (vm) => h(Overview, { vm }) },
-    { title: 'Hardware', command: ctl('vm show', name), draw: (vm) => [reasons(vm), h(Hardware, { vm })] },
+    { title: 'Hardware', command: ctl('vm show', name), draw: (vm) => [stateNotices(vm), h(Hardware, { vm })] },
     {
       title: 'VNC console',
       name: 'screen',

@@ -1,10 +1,13 @@
-/** What the settings of a VM say about the death of its host. */
+/** Works out from a VM's settings what happens to it when its host dies. */
 
 import { formatSpan } from '@n3x/cli/sdk/texts/age';
 import { type DataPlaces, volumesWaitText } from '@n3x/cli/sdk/texts/failover-text';
 import type { VmView } from '@n3x/core/api/schemas';
 
-/** The text for the page of a VM. A VM with replicas restarts automatically only within its limit for lost data. */
+/**
+ * Returns the explanation for the page of a VM. A VM with replicas fails over automatically only within its limit for
+ * lost data.
+ */
 export function ifHostDies(vm: DataPlaces & Pick<VmView, 'failover'>): string {
   const { maxLossSeconds } = vm.spec;
   if (maxLossSeconds !== undefined) {
@@ -13,7 +16,9 @@ export function ifHostDies(vm: DataPlaces & Pick<VmView, 'failover'>): string {
   return volumesWaitText(vm) ?? (vm.failover === 'restart' ? 'it restarts on another host' : 'it waits for the host');
 }
 
-/** Whether the VM goes on elsewhere by itself. `--failover restart` alone is not enough for a VM with disks. */
+/**
+ * Whether the VM restarts on another host automatically. `--failover restart` alone is not enough for a VM with disks.
+ */
 export function isHighlyAvailable(vm: DataPlaces & Pick<VmView, 'failover'>): boolean {
   return vm.failover === 'restart' && volumesWaitText(vm) === undefined;
 }

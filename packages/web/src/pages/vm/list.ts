@@ -12,7 +12,7 @@ import { box, button, choice, dim, search, type View } from '../../parts/element
 import { PHASES } from '../../parts/objects.ts';
 import { empty, loaded, page } from '../../parts/page.ts';
 import { type Column, table } from '../../parts/table.ts';
-import { count, figure } from '../../parts/words.ts';
+import { count, formatNumber } from '../../parts/words.ts';
 import { formButton } from '../form-button.ts';
 import { vmActions } from './actions.ts';
 import { labelsText, useVmColumns } from './columns.ts';
@@ -27,12 +27,15 @@ export const createButton = (): View =>
     form: (forms) => forms.createVm(),
   });
 
-/** Says how to get a first VM. */
+/** The placeholder for an empty list, which says how to create a first VM. */
 export const noVms = (): View =>
   empty('No VMs yet', 'A VM comes from a disk image, an ISO or a flake.', ctl('vm create web --wait'));
 
-/** A word with `=` must equal a label, or the host, project or set. Any other word may be part of a text. */
-function testOf(word: string): (vm: VmBrief) => boolean {
+/**
+ * Turns one search word into a predicate. `key=value` must match a label, or the host, project or set, exactly. Any
+ * other word matches a substring of the name, phase, host, message, addresses or labels.
+ */
+function predicateOf(word: string): (vm: VmBrief) => boolean {
   const [key = '', value] = word.split(/=(.*)/);
   const part = word.toLowerCase();
   if (value === undefined)
@@ -44,13 +47,13 @@ function testOf(word: string): (vm: VmBrief) => boolean {
   return (vm) => (field === undefined ? vm.labels[key] : vm[field]) === value;
 }
 
-function Browser({ all }: { all: readonly VmBrief[] }): View {
+function FilterableList({ all }: { all: readonly VmBrief[] }): View {
   const [words, setWords] = useParameter('q');
   const [phase, setPhase] = useParameter('state');
   // A new VM with an old name has another uid, so it is not selected.
   const [uids, setUids] = useState<ReadonlySet<string>>(new Set());
   const found = useMemo(() => {
-    const tests = words.split(/\s+/).filter(Boolean).map(testOf);
+    const tests = words.split(/\s+/).filter(Boolean).map(predicateOf);
     return all.filter((vm) => tests.every((test) => test(vm)));
   }, [all, words]);
   const groups = useMemo(() => Map.groupBy(found, (vm): string => vm.phase), [found]);
@@ -63,15 +66,15 @@ function Browser({ all }: { all: readonly VmBrief[] }): View {
     if (!next.delete(uid)) next.add(uid);
     setUids(next);
   };
-  const whole = selected.length === rows.length;
+  const isAllSelected = selected.length === rows.length;
   const check: Column<VmBrief> = {
     classes: 'check',
     head: h('input', {
       type: 'checkbox',
       'aria-label': 'Select all',
-      checked: whole,
-      indeterminate: !whole && selected.length > 0,
-      onChange: () => setUids(new Set(whole ? [] : rows.map(({ uid }) => uid))),
+      checked: isAllSelected,
+      indeterminate: !isAllSelected && selected.length > 0,
+      onChange: () => setUids(new Set(isAllSelected ? [] : rows.map(({ uid }) => uid))),
     }),
     cell: ({ name, uid }) =>
       h('input', {
@@ -83,7 +86,8 @@ function Browser({ all }: { all: readonly VmBrief[] }): View {
   };
   const columns = useVmColumns(all);
   const options = ['', ...Object.keys(PHASES).filter((one) => groups.has(one) || one === phase)].map(
-    (one) => [one, [one || 'all', ' ', dim(figure((one === '' ? found : groups.get(one))?.length ?? 0))]] as const,
+    (one) =>
+      [one, [one || 'all', ' ', dim(formatNumber((one === '' ? found : groups.get(one))?.length ?? 0))]] as const,
   );
   return [
     box(
@@ -105,7 +109,7 @@ function Browser({ all }: { all: readonly VmBrief[] }): View {
       h(
         'span',
         { role: 'status', class: 'dim' },
-        selected.length > 0 ? `${figure(selected.length)} selected` : count(rows.length, 'VM'),
+        selected.length > 0 ? `${formatNumber(selected.length)} selected` : count(rows.length, 'VM'),
       ),
       vmActions(selected, clear),
       selected.length > 0 && button('Clear', clear),
@@ -118,7 +122,7 @@ export function VmsPage(): View {
     { title: 'VMs', command: ctl('vm list --all-projects'), actions: createButton() },
     box(
       'card',
-      loaded(useCell(vms), (all) => (all.length === 0 ? noVms() : h(Browser, { all }))),
+      loaded(useCell(vms), (all) => (all.length === 0 ? noVms() : h(FilterableList, { all }))),
     ),
   );
 }

@@ -1,4 +1,4 @@
-/** What a VM's guest is made from. */
+/** The fields on the page of a VM that describe its source: a flake, a generated NixOS system, or images. */
 import { FIRMWARE_NAMES, hardwareFields, isImported, machineFields } from '@n3x/cli/sdk/texts/machine-text';
 import type { VmView } from '@n3x/core/api/schemas';
 import { roughSizeMib } from '@n3x/core/model/quantity';
@@ -6,7 +6,10 @@ import { isMachineVolume } from '@n3x/core/model/vm/boot-limits';
 import { box, code, dim, type View } from '../../parts/elements.ts';
 import { objectLink } from '../../parts/objects.ts';
 
-/** The fields for the source of a guest that Nix builds, or for the machine of an image-based one. */
+/**
+ * Returns the fields by label. A guest that Nix builds shows its source, and an image-based VM shows its firmware,
+ * machine and drives.
+ */
 export function sourceFields(vm: VmView): Record<string, View> {
   const { source } = vm.spec;
   const data = Object.fromEntries((vm.data ?? []).map(({ title, message }) => [title, message]));
@@ -17,7 +20,7 @@ export function sourceFields(vm: VmView): Record<string, View> {
     const Disks = vm.volumes?.map(({ name, sizeMib }) => `${name} (${roughSizeMib(sizeMib)})`).join(', ');
     return { Source: `generated NixOS, ${source.hypervisor}`, Disks, ...data, ...hardware };
   }
-  // A disk outlives its image, so only CD-ROMs have links.
+  // A disk's image may have been deleted since, so only the images of CD-ROMs are links.
   const disks = source.volumes
     .filter((one) => !isMachineVolume(one))
     .map(({ name, bus = boot.diskBus, image }) =>

@@ -1,4 +1,4 @@
-/** Why a VM is on its host, or on none: a column per host. */
+/** The card that explains why a VM is on its host, or why it has none. It has one column per host. */
 import type { PlacementView } from '@n3x/core/api/placement-routes';
 import type { VmView } from '@n3x/core/api/schemas';
 import { h } from 'preact';
@@ -11,12 +11,13 @@ import { objectLink } from '../../parts/objects.ts';
 import { loaded } from '../../parts/page.ts';
 import { count, some } from '../../parts/words.ts';
 
-/** Hosts that are drawn at first. */
+/** Number of hosts shown until the user asks for all. */
 const HOSTS_SHOWN = 24;
 
-type Opinion = PlacementView['hosts'][number];
+/** How one host was judged: whether the VM fits, the rules that exclude the host, and its score. */
+type HostRating = PlacementView['hosts'][number];
 
-function moveTo(host: string, { name, project, hostName }: VmView): View {
+function moveButton(host: string, { name, project, hostName }: VmView): View {
   const subject = { names: [name], target: { project, name } };
   const input = { params: { name }, body: { host } };
   if (hostName === null)
@@ -41,7 +42,7 @@ function moveTo(host: string, { name, project, hostName }: VmView): View {
   });
 }
 
-function column({ host, here, fits, rules, score, parts }: Opinion, view: PlacementView, vm: VmView): View {
+function column({ host, here, fits, rules, score, parts }: HostRating, view: PlacementView, vm: VmView): View {
   const isNow = view.asOf === 'now';
   const chosen = host === (isNow ? (view.host ?? view.choice) : view.choice);
   const word = !chosen ? 'fits' : isNow && here ? 'is here' : 'chosen';
@@ -67,11 +68,11 @@ function column({ host, here, fits, rules, score, parts }: Opinion, view: Placem
       ),
     ),
     score !== null && box('between', 'Score', h('strong', null, score.toFixed(1))),
-    isNow && fits && !here && moveTo(host, vm),
+    isNow && fits && !here && moveButton(host, vm),
   );
 }
 
-function circumstances({ strategy, priority, displaces, decision }: PlacementView): View {
+function decisionSummary({ strategy, priority, displaces, decision }: PlacementView): View {
   return [
     `Strategy ${strategy}, priority ${priority}. The highest score wins. `,
     displaces.length > 0 && `It preempts ${some(displaces)}. `,
@@ -114,7 +115,7 @@ export function Placement({ vm }: { vm: VmView }): View {
         view.hosts.length > limit && button(`Show all ${view.hosts.length} hosts`, () => setLimit(view.hosts.length)),
         view.notes?.map((note) => dim(note)),
       ),
-      box('remark', circumstances(view)),
+      box('remark', decisionSummary(view)),
     ]),
   );
 }

@@ -1,4 +1,4 @@
-/** The console of a VM. This module brings xterm.js, so load it on demand. */
+/** The serial console of a VM. This module imports xterm.js, so load it on demand. */
 import { FitAddon } from '@xterm/addon-fit';
 import { Terminal } from '@xterm/xterm';
 import { h } from 'preact';
@@ -19,8 +19,10 @@ document.createElement = new Proxy(document.createElement, {
   },
 });
 
+/** The badge's tone, the badge's label and a hint. */
 type State = readonly [Tone, string, string];
 
+/** Connects `terminal` to the serial console of the VM `name`. Returns a function that disconnects it. */
 function attach(terminal: Terminal, name: string, show: (state: State) => void): () => void {
   let reason = 'The connection has ended.';
   const socket = guestSocket('openVmConsole', name, ({ input, others, error }) => {
@@ -69,7 +71,7 @@ export function Console({ name }: { name: string }): View {
     const fit = new FitAddon();
     terminal.loadAddon(fit);
     terminal.open(ref.current);
-    // The guest gets Tab and Escape, so the keyboard needs another way out.
+    // Ctrl-] moves the focus to the tabs, because the guest gets Tab and Escape.
     terminal.attachCustomKeyEventHandler(({ ctrlKey, key }) => {
       const leaves = ctrlKey && key === ']';
       if (leaves) document.querySelector<HTMLElement>('.tabs [aria-current=page]')?.focus();

@@ -12,8 +12,8 @@ const COLLECT_BYTES = 4 * 1_048_576;
 let collect: ((options: { readonly type: 'minor' }) => void) | undefined;
 let passedBytes = 0;
 
-/** Counts the bytes that any copy has transferred. */
-export function passed(bytes: number): void {
+/** Counts the bytes that any copy has transferred, and runs a minor garbage collection after each `COLLECT_BYTES`. */
+export function countTransferred(bytes: number): void {
   passedBytes += bytes;
   if (passedBytes < COLLECT_BYTES) return;
   passedBytes = 0;

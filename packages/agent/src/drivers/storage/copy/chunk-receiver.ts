@@ -18,7 +18,7 @@ import {
   overallHash,
   zeroDigest,
 } from './copy-frames.ts';
-import { type CopyLink, needRoom } from './copy-link.ts';
+import { type CopyLink, requirePoolSpace } from './copy-link.ts';
 import type { CopyImage } from './copy-store.ts';
 
 /** Everything that receiving needs. */
@@ -41,16 +41,22 @@ export async function receiveChunks(receiving: ChunkReceiving): Promise<boolean>
   if (first.kind !== 'header') throw link.broken(`it begins with "${first.kind}"`);
   const { header } = first;
   if (!image.continues(header)) return false;
-  // How much of the rest is holes is unknown.
+  // The number of holes in the rest is unknown, so assume the worst.
   const needed = Math.min(header.usedBytes, header.imageBytes - have * CHUNK_BYTES);
-  needRoom(link.what, volume.pool, await bytesToFill(image.driver), needed);
+  requirePoolSpace(link.what, volume.pool, await bytesToFill(image.driver), needed);
   await image.begin(header);
   onDurable();
   const overall = overallHash();
   let chunk = 0;
   try {
     for (; chunk < chunksOf(header.imageBytes); chunk += 1) {
-      const digest = await take(receiving, await next(), chunk, chunkLength(header.imageBytes, chunk), chunk < have);
+      const digest = await receiveChunk(
+        receiving,
+        await next(),
+        chunk,
+        chunkLength(header.imageBytes, chunk),
+        chunk < have,
+      );
       if (digest === undefined) return false;
       overall.update(digest);
       if (chunk >= have && image.isDue(chunk + 1)) await image.sync(chunk + 1).then(onDurable);
@@ -68,7 +74,7 @@ export async function receiveChunks(receiving: ChunkReceiving): Promise<boolean>
 }
 
 /** Processes the frame of a chunk and returns its digest. Undefined when the existing chunk differs from the source's. */
-async function take(
+async function receiveChunk(
   { link, image }: ChunkReceiving,
   frame: CopyFrame,
   chunk: number,

@@ -6,7 +6,7 @@ import { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { FRAME_HEADER_BYTES } from '@n3x/core/wire/frame';
 import { WireError } from '@n3x/core/wire/wire-error';
-import { passed } from './chunk-memory.ts';
+import { countTransferred } from './chunk-memory.ts';
 import { framed } from './copy-frames.ts';
 import { pagedBuffer } from './image-file.ts';
 
@@ -15,7 +15,7 @@ export const IDLE_MS = 30_000;
 /** Unread frames and bytes at which the stream is paused. */
 const QUEUED_FRAMES = 16;
 const QUEUED_BYTES = 4 * 1_048_576;
-/** Kind of an empty frame that only says that its sender is at work. */
+/** Kind of the empty keep-alive frame, which only says that its sender is still working. */
 const BUSY = 15;
 
 /** A payload at the start of a buffer. */
@@ -35,8 +35,11 @@ export class CopyChannel {
   #filling = this.#header;
   #filled = 0;
   readonly #queue: Frame[] = [];
-  /** Buffers are used again. New ones would cost more than the encryption, and cause garbage collection pauses. */
+  /**
+   * Buffers are reused. Allocating new ones would cost more than the encryption, and cause garbage collection pauses.
+   */
   readonly #spare: Buffer[] = [];
+  /** The buffer of the payload that `next` returned last. The caller may use it until the next call. */
   #lent: Buffer | undefined;
   /** What follows the queue: the end of the stream, or an error. */
   #last: 'end' | Error | undefined;
@@ -77,21 +80,25 @@ export class CopyChannel {
       if (frame !== undefined) return frame.buffer.subarray(0, frame.length);
       if (this.#last === 'end') return undefined;
       if (this.#last !== undefined) throw this.#last;
-      await this.#within(new Promise<void>((resolve) => (this.#wake = resolve)));
+      await this.#withIdleLimit(new Promise<void>((resolve) => (this.#wake = resolve)));
     }
   }
 
   /** Sends an encoded frame. Its bytes may be used again when this resolves. Rejects like `next`. */
   send(frame: Uint8Array): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
-    // Only a socket is surely done with the bytes when it says so.
+    // Copy the frame unless the stream is a socket: only a socket is certainly done with the bytes when its callback
+    // runs.
     const isSocket = this.#duplex instanceof Socket;
-    if (!isSocket) passed(frame.length);
+    if (!isSocket) countTransferred(frame.length);
     this.#duplex.write(isSocket ? frame : Buffer.from(frame), (error) => (error ? reject(error) : resolve()));
-    return this.#within(promise);
+    return this.#withIdleLimit(promise);
   }
 
-  /** Keeps the other side from giving up while `work` runs. The work needs its own limit. */
+  /**
+   * Sends keep-alive frames while `work` runs, so that the other side does not time out. `work` needs its own time
+   * limit.
+   */
   async during<T>(work: Promise<T>): Promise<T> {
     const tell = (): void => {
       if (this.#duplex.writable && this.#duplex.writableLength === 0) this.#duplex.write(framed(BUSY, Buffer.of()));
@@ -133,9 +140,9 @@ export class CopyChannel {
     if (!this.#duplex.destroyed) this.#duplex.destroy(error);
   }
 
-  /** Copies a piece into frames. The stream may use its bytes again afterwards. */
+  /** Copies incoming bytes into frames. The stream may reuse its buffer afterwards. */
   #take(piece: Uint8Array): void {
-    if (!(this.#duplex instanceof Socket)) passed(piece.length);
+    if (!(this.#duplex instanceof Socket)) countTransferred(piece.length);
     for (let at = 0; at < piece.length && this.#last === undefined; ) {
       const part = piece.subarray(at, at + this.#filling.length - this.#filled);
       this.#filling.buffer.set(part, this.#filled);
@@ -154,7 +161,7 @@ export class CopyChannel {
       this.#finish(new WireError('oversizedFrame', `the frame has ${length} bytes; the limit is ${this.#maxBytes}`));
     } else {
       const spare = this.#spare.pop();
-      // The data of an image follows the kind of its frame.
+      // Page-align the byte after the frame's kind, where image data begins, so that it can be written with direct I/O.
       this.#filling = {
         buffer: spare !== undefined && spare.length >= length ? spare : pagedBuffer(length, 1),
         length,
@@ -185,7 +192,7 @@ export class CopyChannel {
     this.#wake?.();
   }
 
-  async #within<T>(work: Promise<T>): Promise<T> {
+  async #withIdleLimit<T>(work: Promise<T>): Promise<T> {
     const { promise: idle, reject } = Promise.withResolvers<never>();
     const timer = setTimeout(() => {
       const error = new Error(`no data for ${this.#idleMs / 1000} s`);

@@ -51,7 +51,7 @@ export const copyHeaderSchema = z.strictObject({
   name: z.string().max(255),
   sizeMib: volumeSizeSchema,
   fsType: fileSystemSchema,
-  /** The epoch in the stamp next to the image. */
+  /** The epoch in the image's `stamp.json`, which records its last writer. */
   epoch: z.int().min(0),
   imageBytes: z.int().min(1).max(IMAGE_BYTES_MAX),
   /** Bytes that the image uses on the source's disk. */
@@ -183,16 +183,16 @@ export function decodeCopyFrame(payload: Uint8Array): CopyFrame {
     case KIND.refusal:
       return { kind: 'refusal', refusal: parse(copyRefusalSchema, body) };
     case KIND.zero:
-      need(body, 0, 0);
+      requireLength(body, 0, 0);
       return { kind: 'zero' };
     case KIND.same:
-      need(body, DIGEST_BYTES, DIGEST_BYTES);
+      requireLength(body, DIGEST_BYTES, DIGEST_BYTES);
       return { kind: 'same', digest: body };
     case KIND.end:
-      need(body, DIGEST_BYTES, DIGEST_BYTES);
+      requireLength(body, DIGEST_BYTES, DIGEST_BYTES);
       return { kind: 'end', digest: body };
     case KIND.data:
-      need(body, DIGEST_BYTES + 1, DIGEST_BYTES + CHUNK_BYTES);
+      requireLength(body, DIGEST_BYTES + 1, DIGEST_BYTES + CHUNK_BYTES);
       return { kind: 'data', digest: body.subarray(0, DIGEST_BYTES), chunk: body.subarray(DIGEST_BYTES) };
     default:
       throw new WireError('unknownType', `unknown kind of copy message: ${payload[0]}`);
@@ -212,8 +212,8 @@ function json(value: CopyRequest | CopyHeader | CopyRefusal): Uint8Array {
   return Buffer.from(JSON.stringify(value));
 }
 
-function need(body: Uint8Array, least: number, most: number): void {
-  if (body.length >= least && body.length <= most) return;
+function requireLength(body: Uint8Array, min: number, max: number): void {
+  if (body.length >= min && body.length <= max) return;
   throw new WireError('malformed', `a copy message has ${body.length} bytes of content`);
 }
 

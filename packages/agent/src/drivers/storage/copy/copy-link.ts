@@ -11,7 +11,10 @@ import { MAX_ANSWER_BYTES } from './range-frames.ts';
 export interface VolumeSource {
   /** Its name, for messages. */
   readonly name: string;
-  /** Opens a stream to its volume server. An older n3xd has no ranges. Rejects when the host is unreachable. */
+  /**
+   * Opens a stream to its volume server. `hasRanges` is false for an older n3xd, which copies only by chunks. Rejects
+   * when the host is unreachable.
+   */
   open(): Promise<{ readonly duplex: Duplex; readonly hasRanges: boolean }>;
 }
 
@@ -84,17 +87,17 @@ export class CopyLink {
     return payload;
   }
 
-  /** Keeps the source from giving up while `work` runs. */
+  /** Sends keep-alive frames while `work` runs, so that the source does not time out. */
   during<T>(work: Promise<T>): Promise<T> {
     return this.#channel.during(work);
   }
 
-  /** Ends the stream in good order. */
+  /** Ends the stream gracefully. */
   close(): Promise<void> {
     return this.#channel.close();
   }
 
-  /** The failure for a source that sends nothing. */
+  /** Returns the failure for a source that refuses to send. */
   refused(why: string, retriable: boolean): DriverFailure {
     return new DriverFailure('CopyRefused', `host ${this.#host} refuses to send ${this.what}: ${why}`, retriable);
   }
@@ -111,11 +114,17 @@ function interrupted(what: string, host: string, why: string): DriverFailure {
 
 const MIB = 1_048_576;
 
-/** Throws `DiskFull` unless a pool has room for what a copy needs, beside the `keptBytes` that must stay free. */
-export function needRoom(what: string, pool: string, freeBytes: number, neededBytes: number, keptBytes = 0): void {
+/** Throws `DiskFull` unless a pool has enough free space for a copy, beside the `keptBytes` that must stay free. */
+export function requirePoolSpace(
+  what: string,
+  pool: string,
+  freeBytes: number,
+  neededBytes: number,
+  keptBytes = 0,
+): void {
   const spareBytes = Math.max(0, freeBytes - keptBytes);
   if (spareBytes >= neededBytes) return;
-  const figures = `${Math.floor(spareBytes / MIB)} MiB free, but needs up to ${Math.ceil(neededBytes / MIB)} MiB for ${what}`;
+  const sizes = `${Math.floor(spareBytes / MIB)} MiB free, but needs up to ${Math.ceil(neededBytes / MIB)} MiB for ${what}`;
   const kept = keptBytes === 0 ? '' : `. It keeps ${Math.ceil(keptBytes / MIB)} MiB for its volumes and its reserve`;
-  throw new DriverFailure('DiskFull', `pool ${pool} of this host has ${figures}: free some space there${kept}`, true);
+  throw new DriverFailure('DiskFull', `pool ${pool} of this host has ${sizes}: free some space there${kept}`, true);
 }

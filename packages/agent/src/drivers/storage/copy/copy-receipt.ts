@@ -1,4 +1,7 @@
-/** `receipt.json`, next to an image that came from another host: its base and its progress. */
+/**
+ * `receipt.json`, next to an image that came from another host. It records the progress of the copy, its base (the
+ * local snapshot that it started from), and when its data was last compared with the source.
+ */
 
 import { join } from 'node:path';
 import { parseJson } from '@n3x/core/base/json';
@@ -12,12 +15,17 @@ import { BLOCK_BYTES, partRefSchema } from './range-frames.ts';
 const RECEIPT_FILE = 'receipt.json';
 const WEEK_MS = 7 * 24 * 3_600_000;
 /**
- * How old in ms the last complete comparison of a base may be. After that, a copy compares all data. A replica never does:
- * each round compares a slice. A move deletes the original, so its snapshot is always compared, while the VM still runs. The
- * rest, for which the VM waits, relies on that.
+ * By kind of copy: the maximum age in ms of the last complete comparison of a base with its source. With an older base,
+ * the copy compares all data.
+ * - A replica never does, because each round compares a slice.
+ * - A move deletes the original, so its snapshot (`beforeMove`) is always compared, while the VM still runs.
+ * - The rest of the move, for which the VM waits, relies on that comparison.
  */
 export const TRUST_MS = { replica: Infinity, snapshot: WEEK_MS, beforeMove: 0, move: 24 * 3_600_000 } as const;
-/** So many slices make a whole image, also if the clock stands still. It is a week of one replica per minute. */
+/**
+ * Maximum number of copies until the whole image has been compared, even if the clock stands still. It is a week of one
+ * replica per minute.
+ */
 const COMPARE_COPIES = 10_080;
 
 const receiptSchema = z.object({
@@ -65,17 +73,20 @@ export function isRecent(receipt: Receipt | undefined, nowMs: number, trustMs: n
   return Math.abs(nowMs - compared.atMs) < trustMs && compared.copies < COMPARE_COPIES;
 }
 
-/** How far the comparisons of an image have come. */
+/** The progress of comparing an image with its source. */
 export type Compared = NonNullable<Receipt['compared']>;
 
-/** The bytes that the next copy should compare, so that the slices take a week. They begin at a multiple of 64 KiB. */
+/**
+ * Returns the byte range that the next copy should compare, so that the whole image is compared once a week. It begins
+ * at a multiple of 64 KiB.
+ */
 export function dueSlice({ atMs, slices }: Compared, imageBytes: number, nowMs: number): ByteRange {
   const { sinceMs = atMs, doneBytes: offset = 0 } = slices ?? {};
   const due = Math.max(offset + imageBytes / COMPARE_COPIES, (imageBytes * Math.abs(nowMs - sinceMs)) / WEEK_MS);
   return { offset, length: Math.min(imageBytes, Math.ceil(due / BLOCK_BYTES) * BLOCK_BYTES) - offset };
 }
 
-/** What follows after one more copy, which has compared the bytes up to `doneBytes`. */
+/** Returns the progress after one more copy, which has compared the bytes up to `doneBytes`. */
 export function afterSlice(before: Compared, doneBytes: number, imageBytes: number, nowMs: number): Compared {
   const sinceMs = before.slices?.sinceMs ?? before.atMs;
   if (doneBytes >= imageBytes) return { atMs: sinceMs, copies: 0, slices: { sinceMs: nowMs, doneBytes: 0 } };

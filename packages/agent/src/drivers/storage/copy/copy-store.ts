@@ -35,7 +35,7 @@ const copySchema = z.strictObject({
   name: z.string(),
   sizeMib: volumeSizeSchema,
   fsType: fileSystemSchema,
-  /** The epoch in the stamp at the source. */
+  /** The epoch in the `stamp.json` of the source's image, which records its last writer. */
   epoch: z.int().min(0),
   /** Raft index at which the move behind this copy began. */
   move: z.int().min(1),
@@ -75,7 +75,10 @@ export interface CopyPlace {
 /** What the source says about a volume. */
 export type CopyFacts = Pick<CopyHeader, 'name' | 'sizeMib' | 'fsType' | 'epoch' | 'imageBytes'>;
 
-/** An unfinished volume copy on this host's disk. A copy by chunks writes through it, and one by ranges only records. */
+/**
+ * An unfinished volume copy on this host's disk. A copy by chunks writes its data through this class. A copy by ranges
+ * uses it only for the record.
+ */
 export class CopyImage {
   readonly #place: CopyPlace;
   #record: CopyRecord | undefined;

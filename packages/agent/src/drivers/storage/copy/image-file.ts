@@ -12,7 +12,10 @@ import { cut, union } from './ranges.ts';
 
 type PoolSlots = Readonly<Record<'transfers' | 'syncs', Slots>>;
 
-/** All copies in a pool make at most three calls at a time. That leaves one to find out whether it still answers. */
+/**
+ * Limits all copies in a pool to three concurrent file system calls. That leaves one of the disk's four slots
+ * (base/disk.ts) for checking whether the pool still answers.
+ */
 const POOL_SLOTS = new WeakMap<PooledImage['driver'], PoolSlots>();
 /** Smallest range that is worth starting a program to free it. */
 const HOLE_BYTES = 1_048_576;
@@ -20,10 +23,13 @@ const HOLE_TIMEOUT_MS = 600_000;
 const DROP_TIMEOUT_MS = 60_000;
 /** Direct writes need memory, offsets and lengths that are multiples of this (open(2), O_DIRECT). */
 const PAGE_BYTES = 4_096;
-/** Smallest write that goes past the page cache. For smaller ones, waiting for the disk takes too long. */
+/** Smallest write that bypasses the page cache. For smaller ones, waiting for the disk takes too long. */
 const DIRECT_BYTES = 256 * 1_024;
 
-/** A buffer whose byte `at` begins a page, so that what follows it can be written directly. */
+/**
+ * Allocates a buffer whose byte `at` is page-aligned, so that the data from there on can be written with direct I/O.
+ * Small buffers are not aligned.
+ */
 export function pagedBuffer(length: number, at: number): Buffer {
   if (length < DIRECT_BYTES) return Buffer.allocUnsafe(length);
   // V8 takes whole pages from the kernel for a buffer that can be resized.
@@ -66,7 +72,7 @@ export class ImageFile implements ImageReader {
     if (view !== undefined && flags === 'r') return await view.open();
     const path = await driver.open(directory);
     const file = await open(path, flags);
-    // Some file systems refuse it.
+    // Some file systems refuse O_DIRECT.
     const direct =
       flags === 'r+' ? await open(path, constants.O_WRONLY | constants.O_DIRECT).catch(() => undefined) : undefined;
     const slots = POOL_SLOTS.get(driver) ?? { transfers: new Slots(2), syncs: new Slots(1) };
@@ -74,7 +80,7 @@ export class ImageFile implements ImageReader {
     return new ImageFile(path, file, direct, slots);
   }
 
-  /** Reads ranges into `bytes`, one behind the other. Rejects when the image ends before them. */
+  /** Reads the ranges into `bytes`, back to back. Rejects when the image ends before them. */
   read(ranges: readonly ByteRange[], bytes: Uint8Array): Promise<void> {
     return this.#each(ranges, async (at, length, offset) => {
       const { bytesRead } = await this.#file.read(bytes, at, length, offset);
@@ -83,7 +89,7 @@ export class ImageFile implements ImageReader {
     });
   }
 
-  /** Writes `bytes` into ranges, one behind the other. */
+  /** Writes consecutive parts of `bytes` into the ranges. */
   write(ranges: readonly ByteRange[], bytes: Uint8Array): Promise<void> {
     return this.#each(ranges, async (at, length, offset) => {
       const isPaged = [bytes.byteOffset + at, length, offset].every((number) => number % PAGE_BYTES === 0);
@@ -112,7 +118,7 @@ export class ImageFile implements ImageReader {
         signal?.throwIfAborted();
         const bytes = buffer.subarray(0, piece.length);
         await this.read([piece], bytes);
-        // Writing zeros over zeros would take room in a thin pool.
+        // Writing zeros over zeros would allocate space in a thin pool.
         if (!isZero(bytes)) await this.write([piece], bytes.fill(0));
       }
     }
@@ -127,7 +133,10 @@ export class ImageFile implements ImageReader {
     await Promise.all([this.#file.close(), this.#direct?.close()]);
   }
 
-  /** Whether the kernel has made a hole. Node cannot ask for one. Unlike a discard, it always reads as zeros. */
+  /**
+   * Punches a hole with fallocate(1), because Node has no call for it. Returns whether that worked. Unlike a discarded
+   * range, a hole always reads as zeros.
+   */
   async #punch({ offset, length }: ByteRange): Promise<boolean> {
     if (!this.#makesHoles) return false;
     const argv = ['fallocate', '--punch-hole', `--offset=${offset}`, `--length=${length}`, this.#path] as const;
@@ -135,7 +144,10 @@ export class ImageFile implements ImageReader {
     return this.#makesHoles;
   }
 
-  /** Thin volumes and volumes of ZFS make no holes on request. A discard frees their whole blocks, but promises no zeros. */
+  /**
+   * Discards a range of a block device. Thin volumes and ZFS volumes cannot punch holes. A discard frees their whole
+   * blocks, but does not guarantee zeros.
+   */
   async #discard({ offset, length }: ByteRange): Promise<void> {
     if (!this.#discards) return;
     const argv = ['blkdiscard', '--force', `--offset=${offset}`, `--length=${length}`, this.#path] as const;

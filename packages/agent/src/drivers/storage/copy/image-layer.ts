@@ -20,7 +20,7 @@ import { ImageFile } from './image-file.ts';
 import { common, cut, span, union, without } from './ranges.ts';
 
 const LAYER_FILE = 'layer.json';
-/** The third one has the clone of a base that is still in use. */
+/** `clone` is used only while flattening, for a clone of a base that is still in use. */
 const FOLDERS = ['lower', 'upper', 'clone'] as const;
 const PIECE_BYTES = 1_048_576;
 
@@ -57,7 +57,9 @@ export async function receivedSize(image: PooledImage) {
   return await driver.size(directory);
 }
 
-/** Begins a layer without changes in an empty directory. False unless the image of the base is a file. */
+/**
+ * Creates a layer without changes in an empty directory. Returns false unless the image of the base is a regular file.
+ */
 export async function createLayer(base: PooledImage, image: PooledImage, bytes: number): Promise<boolean> {
   if (!(await lstat(fileOf(base))).isFile()) return false;
   const lower = inFolder(image, 'lower');
@@ -92,7 +94,7 @@ export async function flatten(image: PooledImage): Promise<void> {
       await driver.clone({ from: lower.directory, to: clone.directory });
       await rename(fileOf(clone), fileOf(lower));
     }
-    // After a crash, the name of the base must not come back with the new data.
+    // Sync before writing. After a crash, the link to the base must not come back with the new data in it.
     await syncDirectory(lower.directory);
     await chmod(fileOf(lower), CLOSED_MODE);
     await driver.grow(lower.directory, layer.bytes);
@@ -123,7 +125,7 @@ export class LayerFile implements ImageReader {
   readonly #lower: ImageReader;
   readonly #lowerBytes: number;
   #layer: Layer;
-  /** What was written since the lists were last sorted. */
+  /** Ranges that were written, and are not yet merged into `#layer`. */
   #fresh: ByteRange[] = [];
 
   private constructor(image: PooledImage, layer: Layer, upper: ImageFile, lower: ImageReader, lowerBytes: number) {
@@ -134,7 +136,7 @@ export class LayerFile implements ImageReader {
     this.#lowerBytes = lowerBytes;
   }
 
-  /** Undefined when the image is no layer. */
+  /** Opens a layer. Returns undefined if the image is not a layer. */
   static async open(image: PooledImage): Promise<LayerFile | undefined> {
     const layer = await readLayer(image);
     if (layer === undefined) return undefined;
@@ -182,6 +184,7 @@ export class LayerFile implements ImageReader {
     await Promise.all([this.#upper[Symbol.asyncDispose](), this.#lower[Symbol.asyncDispose]()]);
   }
 
+  /** Merges the recently written ranges into the layer's sorted lists, and returns the layer. */
   #sorted(): Layer {
     if (this.#fresh.length === 0) return this.#layer;
     const fresh = union(this.#fresh.splice(0), []);

@@ -1,9 +1,12 @@
-/** What a copy or a backup must read of an image. */
+/**
+ * Finds the ranges of an image that a copy or a backup must read: its data, and its changes since a base (an older
+ * snapshot).
+ */
 import type { ByteRange } from '../pools/pool-driver.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
 import { bytesIn, span } from './ranges.ts';
 
-/** Up to so many changed bytes are read sooner than the holes of a fragmented image are listed. */
+/** Up to this many changed bytes, reading them is faster than listing the holes of a fragmented image. */
 const FEW_CHANGES_BYTES = 256 * 1_048_576;
 
 /** An image, and its difference to a base. */
@@ -12,7 +15,7 @@ export interface Survey {
   readonly usedBytes: number;
   /** The ranges that may hold data. */
   readonly data: readonly ByteRange[];
-  /** Present if the base exists, and is no larger. `changes` is absent when nobody knows them. */
+  /** Present if the base exists, and is not larger than the image. `changes` is undefined when they are unknown. */
   readonly base?: { readonly bytes: number; readonly changes: readonly ByteRange[] | undefined };
 }
 
@@ -30,7 +33,10 @@ async function changesOf(
   return base.view === undefined ? await image.driver.changes(base.directory, image.directory, signal) : undefined;
 }
 
-/** With `readsOnlyChanges`, `data` may name all holes if the changes are known. Rejects if the image is missing. */
+/**
+ * Surveys an image. With `readsOnlyChanges` and few known changes, it may skip the search for holes: `data` then covers
+ * the whole image. Rejects if the image is missing.
+ */
 export async function surveyImage(
   image: PooledImage,
   base: PooledImage | undefined,
@@ -45,7 +51,7 @@ export async function surveyImage(
   // The base may be dropped at any moment. Everything is compared then, which is only slower.
   const changes = isBased ? await changesOf(image, base, signal).catch(() => undefined) : undefined;
   const isFew = readsOnlyChanges && view !== undefined && changes !== undefined && bytesIn(changes) < FEW_CHANGES_BYTES;
-  // After the changes, ZFS knows the data without reading it again.
+  // Ask for the data after the changes: ZFS then knows it without reading the image again.
   const data = isFew ? span(0, bytes) : await (view?.data() ?? driver.data(directory, signal));
   return { bytes, usedBytes, data, ...(isBased && { base: { bytes: baseBytes, changes } }) };
 }

@@ -29,7 +29,7 @@ export const MAP_RANGES = 2_048;
 /** Bytes of a digest, and of the key for digests. */
 export const TAG_BYTES = 16;
 
-/** A block in a `read`: offset, length, whether a digest follows, and room for the digest. */
+/** Size of a block's entry in a `read`: offset, length, whether a digest follows, and the digest. */
 const ENTRY_BYTES = 6 + 4 + 1 + TAG_BYTES;
 /** Longest payload from the target. */
 export const MAX_QUESTION_BYTES = 1 + READ_BLOCKS * ENTRY_BYTES;
@@ -95,7 +95,7 @@ export type Opening = Messages['open'];
 export type LiveLink = Messages['live'];
 /** The source's first answer. */
 export type ImageFacts = Messages['facts'];
-/** The part of an image from the offset of the question up to `end`. */
+/** The data and changes in one part of an image, from the requested offset up to `end`. */
 export type ImageMap = Messages['ranges'];
 
 /** A block that the target asks for. */
@@ -174,10 +174,13 @@ export function decodeRead(payload: Buffer, imageBytes: number): Block[] {
 /** A buffer that blocks are read into, and that becomes a `blocks` frame without a copy. */
 export class BlocksBuffer {
   readonly #frame = Buffer.allocUnsafe(FRAME_HEADER_BYTES + MAX_ANSWER_BYTES);
-  /** Room for the bytes of the blocks. */
+  /** The part of the buffer that holds the bytes of the blocks. */
   readonly data = this.#frame.subarray(FRAME_HEADER_BYTES + 1);
 
-  /** The answer to `question`, a payload, with the first `bytes` of {@link data}. Its digest covers the question too. */
+  /**
+   * Returns the answer to the payload `question`, with the first `bytes` of {@link data}. Its digest covers the
+   * question too.
+   */
   frame(key: Uint8Array, question: Uint8Array, bytes: number, verdicts: readonly number[]): Uint8Array {
     const end = bytes + verdicts.length;
     this.data.set(verdicts, bytes);

@@ -1,4 +1,4 @@
-/** What the target of a copy must do in one part of an image. */
+/** Plans which ranges the target of a copy must zero, request and compare in one part of an image. */
 import type { ByteRange } from '../pools/pool-driver.ts';
 import { BLOCK_BYTES, type ImageMap, READ_BLOCKS, READ_BYTES } from './range-frames.ts';
 import { bytesIn, common, cut, endOf, span, union, without } from './ranges.ts';
@@ -7,10 +7,10 @@ import { bytesIn, common, cut, endOf, span, union, without } from './ranges.ts';
 const SAMPLES = 16;
 
 /** What the target knows about its image. */
-export interface Holding {
+export interface TargetState {
   /** The ranges that may hold data. */
   readonly data: readonly ByteRange[];
-  /** Up to here, the image equals the source's outside of the source's changes. 0 when nothing is sure. */
+  /** Up to this offset, the image equals the source's, except in the source's changes. 0 when nothing is certain. */
   readonly trustedBytes: number;
   /** Up to here, an earlier attempt has written the changes. */
   readonly doneBytes: number;
@@ -29,7 +29,7 @@ export interface Plan {
 }
 
 /** Plans the part that begins at `offset`. */
-export function planOf(offset: number, map: ImageMap, { data, trustedBytes, doneBytes }: Holding): Plan {
+export function planOf(offset: number, map: ImageMap, { data, trustedBytes, doneBytes }: TargetState): Plan {
   const unsure = span(Math.max(offset, trustedBytes), map.end);
   const scope = union(map.changes, unsure);
   const read = common(scope, map.data);
@@ -42,7 +42,7 @@ export function planOf(offset: number, map: ImageMap, { data, trustedBytes, done
   };
 }
 
-/** Blocks at even distances, from a random start. */
+/** Picks sample blocks at even distances, from a random start. */
 function samplesOf(ranges: readonly ByteRange[]): ByteRange[] {
   const step = Math.max(BLOCK_BYTES, Math.ceil(bytesIn(ranges) / SAMPLES));
   const samples: ByteRange[] = [];
@@ -55,7 +55,7 @@ function samplesOf(ranges: readonly ByteRange[]): ByteRange[] {
   return samples;
 }
 
-/** Cuts ranges into blocks, and groups those into the lists of single questions. */
+/** Cuts ranges into blocks, and groups the blocks so that each group fits into one `read` request. */
 export function* questionsOf(ranges: readonly ByteRange[]): Generator<ByteRange[]> {
   let blocks: ByteRange[] = [];
   let bytes: number = 0;

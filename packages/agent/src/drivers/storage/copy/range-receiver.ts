@@ -12,7 +12,7 @@ import { errorCode } from '../../../base/files.ts';
 import type { KeyedQueue } from '../../../base/keyed-queue.ts';
 import { type ByteRange, bytesToFill } from '../pools/pool-driver.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
-import { type CopyLink, needRoom } from './copy-link.ts';
+import { type CopyLink, requirePoolSpace } from './copy-link.ts';
 import {
   afterSlice,
   type Compared,
@@ -39,16 +39,19 @@ import {
   TAG_BYTES,
   tagOf,
 } from './range-frames.ts';
-import { endOfAll, type Holding, planOf, questionsOf } from './range-plan.ts';
+import { endOfAll, planOf, questionsOf, type TargetState } from './range-plan.ts';
 import { bytesIn, common, span, without } from './ranges.ts';
 
-/** Questions without an answer. They keep both disks and the link busy. */
-const QUESTIONS = 8;
+/** Maximum number of unanswered `read` requests. Pipelining them keeps both disks and the link busy. */
+const READS_IN_FLIGHT = 8;
 /** Bytes written between two syncs. At most twice as much is not durable, so other syncs on the disk stay short. */
 const DURABLE_BYTES = 64 * 1_048_576;
 /** Time in ms after which progress is made durable anyway. */
 const DURABLE_MS = 5_000;
-/** Maximum size of the changes in a layer. They are written twice, and a failover waits for the second time. */
+/**
+ * Maximum size of the changes in a layer (image-layer.ts). They are written again when the layer is flattened, and a
+ * failover waits for that.
+ */
 const LAYER_BYTES = 1_073_741_824;
 
 /** Everything that receiving needs. */
@@ -60,7 +63,10 @@ export interface Receiving {
   readonly pool: string;
   /** Bytes that the copy must leave free in the pool. Default: none. */
   readonly reserveBytes?: number;
-  /** Lets the copies into a pool check for room and clone their base one at a time, so that no two count on the same room. */
+  /**
+   * Serialises the space check and the cloning of the base for all copies into a pool, so that no two count on the same
+   * free space.
+   */
   readonly admissions?: KeyedQueue | undefined;
   /** An older state of the image on this host. With `isSimilar`, it may have changed since that snapshot. */
   readonly base?: (PooledImage & { readonly ref: PartRef; readonly isSimilar?: true }) | undefined;
@@ -70,13 +76,16 @@ export interface Receiving {
   readonly trustMs: number;
   /** Called with the source's first answer. The image's directory must exist when it resolves. */
   begin?(facts: ImageFacts): Promise<void>;
-  /** Sees the data that is written, until it resolves. For a new image without a base, that is all data, in order. */
+  /**
+   * Receives the data as it is written. `bytes` is valid until it resolves. For a new image without a base, that is all
+   * data, in order.
+   */
   onData?: ((ranges: readonly ByteRange[], bytes: Uint8Array) => Promise<void>) | undefined;
   /** Called when the image is durable up to `bytes`. */
   onDurable(bytes: number): Promise<void>;
 }
 
-/** How a copy went. */
+/** The outcome of a copy. */
 export interface Received {
   readonly imageBytes: number;
   /** Bytes of data that came over the link. */
@@ -96,7 +105,7 @@ export async function receiveRanges(receiving: Receiving): Promise<Received> {
   // Only the same pool can clone the base.
   const base = receiving.base?.driver === image.driver ? receiving.base : undefined;
   const key = randomBytes(TAG_BYTES);
-  const trusted = await trustIn(base, receiving.trustMs);
+  const trusted = await trustedComparison(base, receiving.trustMs);
   const opening = { image: wanted, base: base?.ref, key: key.toString('hex') };
   await link.send(encode('open', { ...opening, ...(trusted && { trustsBase: true }) }));
   const facts = decode('facts', await link.next());
@@ -118,8 +127,11 @@ export async function receiveRanges(receiving: Receiving): Promise<Received> {
   }
 }
 
-/** The comparisons of a base, if it counts as equal to the source's. */
-async function trustIn(base: Receiving['base'], trustMs: number): Promise<Compared | undefined> {
+/**
+ * Returns the comparison record of a base that may be trusted to equal the source's. Returns undefined for any other
+ * base.
+ */
+async function trustedComparison(base: Receiving['base'], trustMs: number): Promise<Compared | undefined> {
   const receipt = base === undefined || base.isSimilar === true ? undefined : await readReceipt(base.directory);
   return isRecent(receipt, Date.now(), trustMs) ? receipt?.compared : undefined;
 }
@@ -139,10 +151,13 @@ export function logReceived(
   journal.log('warn', 'copy.baseDiffered', { ...what, message });
 }
 
-/** Rejects with `DiskFull` unless the pool can take `bytes` more. They are 0 when nobody knows, so it must have some room. */
-async function checkRoom({ link, pool, image, reserveBytes = 0 }: Receiving, bytes: number): Promise<void> {
+/**
+ * Rejects with `DiskFull` unless the pool can take `bytes` more beside its reserve. `bytes` is 0 when the size is
+ * unknown. A pool with a reserve must then still have some space above it.
+ */
+async function checkFreeSpace({ link, pool, image, reserveBytes = 0 }: Receiving, bytes: number): Promise<void> {
   const freeBytes = await bytesToFill(image.driver);
-  needRoom(link.what, pool, freeBytes, reserveBytes > 0 ? Math.max(1, bytes) : bytes, reserveBytes);
+  requirePoolSpace(link.what, pool, freeBytes, reserveBytes > 0 ? Math.max(1, bytes) : bytes, reserveBytes);
 }
 
 /** Bytes that an image takes if it begins as a clone of `base`. Without instant snapshots, that clone is a full copy. */
@@ -162,15 +177,16 @@ async function prepare(receiving: Receiving, facts: ImageFacts, isTrusted: boole
   if (earlier?.imageBytes === imageBytes && size?.bytes === imageBytes) {
     // A clone does not show how much of it is new.
     const needed = earlier.base === undefined ? usedBytes - size.usedBytes : 0;
-    await checkRoom(receiving, needed);
+    await checkFreeSpace(receiving, needed);
     return earlier;
   }
   await removeReceipt(directory);
   await removeLayer(directory);
   await driver.remove(directory);
   const from = facts.base !== undefined && base !== undefined && (await fits(base, imageBytes)) ? base : undefined;
-  await checkRoom(receiving, from === undefined ? usedBytes : await bytesFrom(from, facts));
-  // A layer may have to clone its base later, when nobody checks the room for a full copy.
+  await checkFreeSpace(receiving, from === undefined ? usedBytes : await bytesFrom(from, facts));
+  // Layers need instant snapshots: a layer may have to clone its base later, when nobody checks the free space for a
+  // full copy.
   const mayLayer =
     isTrusted &&
     receiving.compareMs !== undefined &&
@@ -243,7 +259,10 @@ class Transfer {
     return { imageBytes, sentBytes: this.#sentBytes, way, ...(this.#baseDiffered ? { baseDiffered: true } : {}) };
   }
 
-  /** The bytes for which the source's changes tell the difference to this image. */
+  /**
+   * Returns the number of leading bytes in which this image differs from the source's only by the source's list of
+   * changes. 0 if that list does not apply.
+   */
   async #sharedBytes(): Promise<number> {
     const { base } = this.#receiving;
     const began = this.#receipt.base;
@@ -253,7 +272,10 @@ class Transfer {
     return Math.min(theirs.bytes, (await base.driver.size(base.directory))?.bytes ?? 0);
   }
 
-  /** Goes through the whole image. False when it trusts the base, and a sample shows that it must not. */
+  /**
+   * Copies the whole image, part by part. Returns false if it trusts the base, and a sample shows that the base
+   * differs.
+   */
   async #pass(sharedBytes: number, isTrusted: boolean): Promise<boolean> {
     const { link, image } = this.#receiving;
     const { imageBytes } = this.#facts;
@@ -261,7 +283,7 @@ class Transfer {
     // Holes hardly matter if only the changes are copied, and ZFS would read the whole image to find them.
     const skipsHoles = trustedBytes === imageBytes || (await isLayer(image.directory));
     const data = skipsHoles ? span(0, imageBytes) : await link.during(image.driver.data(image.directory, link.signal));
-    const holding: Holding = { data, trustedBytes, doneBytes: this.#receipt.doneBytes };
+    const holding: TargetState = { data, trustedBytes, doneBytes: this.#receipt.doneBytes };
     for (let offset = 0; offset < imageBytes; offset = this.#reached) {
       await link.send(encode('map', { offset }));
       const map = decode('ranges', await link.next());
@@ -289,7 +311,10 @@ class Transfer {
     return true;
   }
 
-  /** Compares the next part of the complete image, for a limited time. Undefined when it differs from the source's. */
+  /**
+   * Compares the next slice of the complete image with the source's, for a limited time. Returns the new comparison
+   * record, or undefined if the data differs.
+   */
   async #compareSlice(before: Compared): Promise<Compared | undefined> {
     const { compareMs } = this.#receiving;
     const { imageBytes } = this.#facts;
@@ -307,7 +332,7 @@ class Transfer {
     return undefined;
   }
 
-  /** Makes sure that no later attempt trusts the base either. */
+  /** Removes the base from the receipt, so that no later attempt trusts it either. */
   async #distrust(): Promise<false> {
     await this.#syncing;
     this.#receipt = { ...this.#receipt, base: undefined };
@@ -335,7 +360,7 @@ class Transfer {
       const blocks = await this.#withDigests(question, compare);
       await link.send(encodeRead(blocks));
       open.push(blocks);
-      await receive(QUESTIONS - 1);
+      await receive(READS_IN_FLIGHT - 1);
       if (isOver?.() === true) break;
     }
     await receive(0);
@@ -359,10 +384,11 @@ class Transfer {
     const { sentBytes, atMs } = this.#synced;
     if (this.#sentBytes - sentBytes < DURABLE_BYTES && performance.now() - atMs < DURABLE_MS) return;
     await this.#receiving.link.during(this.#syncing);
-    // Guests and other copies take room too, and the source may not have known how much has changed.
+    // Check the free space again: guests and other copies use it too, and the source may not have known how much has
+    // changed.
     const isLimited =
       (this.#receiving.reserveBytes ?? 0) > 0 && this.#sentBytes > sentBytes && reached < this.#facts.imageBytes;
-    if (isLimited) await checkRoom(this.#receiving, 0);
+    if (isLimited) await checkFreeSpace(this.#receiving, 0);
     this.#synced = { sentBytes: this.#sentBytes, atMs: performance.now() };
     this.#syncing = this.#sync();
     // Its failure is handled by whoever waits for it next.

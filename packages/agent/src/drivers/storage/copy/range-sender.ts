@@ -29,18 +29,21 @@ export interface Sending {
   readonly stamp?: ImageFacts['stamp'];
   /** Speed limit for the data that is sent. */
   readonly pace: Pace;
-  /** Rejects when the reader may not go on. It looks only now and then, unless `isLast`. */
+  /** Rejects when the reader may no longer continue. Unless `isLast`, it only checks at intervals. */
   check(isLast: boolean): Promise<void>;
 }
 
-/** What the target is told. */
-interface Told {
+/** The information about the image that the target receives. */
+interface ImageOffer {
   readonly facts: ImageFacts;
   readonly data: readonly ByteRange[];
   readonly changes: readonly ByteRange[];
 }
 
-/** Answers until the target has everything. Of `base`, only its size and its difference to the image are told. */
+/**
+ * Answers the target's requests until it has everything. Of `base`, it reveals only its size and where it differs from
+ * the image.
+ */
 export async function sendRanges(
   sending: Sending,
   key: Uint8Array,
@@ -69,12 +72,12 @@ export async function sendRanges(
     }
     const blocks = decodeRead(question, survey.facts.imageBytes);
     await file.read(blocks, buffer.data);
-    const { bytes, verdicts } = judge(key, blocks, buffer.data);
+    const { bytes, verdicts } = decideBlocks(key, blocks, buffer.data);
     const frame = buffer.frame(key, question, bytes, verdicts);
     if (bytes > 0) await channel.during(pace.take(bytes, channel.over));
     await sent;
     sent = channel.send(frame);
-    // The next turn handles a failure, or the stream's end does.
+    // The next iteration handles a failure, or the stream's end does.
     sent.catch(() => undefined);
     [buffer, other] = [other, buffer];
   }
@@ -84,7 +87,7 @@ async function surveyOf(
   { channel, image, stamp }: Sending,
   base: PooledImage | undefined,
   trustsBase: boolean,
-): Promise<Told> {
+): Promise<ImageOffer> {
   const { bytes, usedBytes, data, base: found } = await surveyImage(image, base, trustsBase, channel.over);
   const facts = { imageBytes: bytes, usedBytes: Math.min(usedBytes, bytesIn(data)), stamp };
   if (found === undefined) return { facts, data, changes: [] };
@@ -93,14 +96,14 @@ async function surveyOf(
 }
 
 /** As much of the image from `offset` on as fits into one answer. */
-function mapOf({ facts, data, changes }: Told, offset: number): ImageMap {
+function mapOf({ facts, data, changes }: ImageOffer, offset: number): ImageMap {
   const limits = [data, changes].map((ranges) => ranges[firstAfter(ranges, offset) + MAP_RANGES]?.offset ?? Infinity);
   const end = Math.min(facts.imageBytes, ...limits);
   return { end, data: common(span(offset, end), data), changes: common(span(offset, end), changes) };
 }
 
 /** Decides which blocks are sent, and moves their bytes to the start of `data`. */
-function judge(key: Uint8Array, blocks: readonly Block[], data: Buffer): { bytes: number; verdicts: number[] } {
+function decideBlocks(key: Uint8Array, blocks: readonly Block[], data: Buffer): { bytes: number; verdicts: number[] } {
   let at = 0;
   let bytes = 0;
   const verdicts = blocks.map(({ length, digest }) => {

@@ -1,4 +1,8 @@
-/** Puts declared volumes where their guest's configuration expects them: a link for an image, a mount for a share. */
+/**
+ * Puts declared volumes where their guest's configuration expects them: a link for an image, a mount for a share. A
+ * volume is "declared" if the guest's configuration names it, and not the VM's spec. Its "place" is that path in the
+ * VM's directory.
+ */
 import { basename, dirname } from 'node:path';
 import type { AttachedVolume } from '@n3x/core/model/volume/volume';
 import type { DriverVm } from '@n3x/core/ports/driver';
@@ -29,7 +33,7 @@ async function isVolumeLink(path: string): Promise<boolean> {
   return basename(target) === IMAGE_FILE && placeOf('', basename(dirname(target))) !== undefined;
 }
 
-/** The shares of a VM's last start, each with its mount if it still has that. */
+/** Returns the shares of a VM's last start, each with its mount if it is still mounted. */
 async function attachedShares(layout: Layout, name: string): Promise<{ place: string; mount: Mount | undefined }[]> {
   const shares = [];
   for (const { declared, isShare } of (await readPlacesRecord(layout, name)).attached) {
@@ -44,7 +48,7 @@ export async function hasMountedShare(layout: Layout, name: string): Promise<boo
   return (await attachedShares(layout, name)).some(({ mount }) => mount !== undefined);
 }
 
-/** Why the writes of a running guest do not reach the volume of a share, with the way out. */
+/** Returns why the writes of a running guest do not reach the volume of a share, and the fix. */
 export async function shareProblem(layout: Layout, name: string): Promise<string | undefined> {
   for (const { place, mount } of await attachedShares(layout, name)) {
     if (mount === undefined) return `it runs without the volume of its share ${place}: restart the VM`;
@@ -55,8 +59,8 @@ export async function shareProblem(layout: Layout, name: string): Promise<string
 }
 
 /**
- * Unmounts the shares of a VM whose guest has ended, but for those in `kept`. Their folders go too, so that nothing starts
- * on an empty one.
+ * Unmounts the shares of a VM whose guest has ended, except those in `kept`. Their mount points are removed too, so
+ * that no guest starts on an empty folder.
  */
 export async function unmountShares(host: VmHost, name: string, kept: readonly string[] = []): Promise<void> {
   for (const { place, mount } of await attachedShares(host.layout, name)) {
@@ -66,7 +70,10 @@ export async function unmountShares(host: VmHost, name: string, kept: readonly s
   }
 }
 
-/** Takes the declared volumes out of the directory of a VM whose guest has ended, but for the shares in `kept`. */
+/**
+ * Removes the links and mounts of declared volumes from the directory of a VM whose guest has ended, except the shares
+ * in `kept`.
+ */
 export async function detachDeclared(host: VmHost, name: string, kept: readonly string[] = []): Promise<void> {
   const { layout } = host;
   await unmountShares(host, name, kept);
@@ -77,7 +84,10 @@ export async function detachDeclared(host: VmHost, name: string, kept: readonly 
   }
 }
 
-/** Frees the path of a place, and returns it in full. Data there is set aside, unless it is the very file of `volume`. */
+/**
+ * Clears the path of a place for `volume`, and returns the absolute path. Data there is moved aside, unless it is the
+ * volume's own file.
+ */
 export async function freePlace(layout: Layout, name: string, place: string, volume: FoundVolume): Promise<string> {
   const path = await guardedPath(layout, name, place);
   const found = await unlessMissing(lstat(path));
@@ -96,7 +106,10 @@ export async function freePlace(layout: Layout, name: string, place: string, vol
   return path;
 }
 
-/** The tmpfiles rules of a host make such folders at each boot. */
+/**
+ * Removes a directory that contains no files, and returns whether it did. The tmpfiles rules of a host create such
+ * folders at each boot.
+ */
 async function removeIfEmpty(directory: string): Promise<boolean> {
   await using parent = await openTree(dirname(directory));
   await using tree = await parent.child(basename(directory));
@@ -112,7 +125,10 @@ async function mountShare(host: VmHost, volume: FoundVolume, path: string, epoch
   await runShare(host, (await mustGrow(volume.image, volume.bytes)) ? 'grow-and-mount' : work, [volume.image, path]);
 }
 
-/** Whether a share is still mounted as a start would leave it. A process of the host may be keeping it from an unmount. */
+/**
+ * Whether a share is still mounted exactly as a start would mount it, so that the mount can stay. A process of the host
+ * may be blocking an unmount.
+ */
 async function isReady(volume: FoundVolume, path: string): Promise<boolean> {
   const mount = await shareMountAt(path);
   if (mount === undefined || (await mountPointOf(volume.image)) !== path) return false;
@@ -121,14 +137,15 @@ async function isReady(volume: FoundVolume, path: string): Promise<boolean> {
 
 async function findDeclared(store: VolumeStore, volume: AttachedVolume, vm: string): Promise<FoundVolume> {
   const found = await store.find(volume);
-  // The stamp decides what the host mounts, and what a guest may write block by block.
+  // The type in the volume's `stamp.json` must agree: it decides what the host mounts, and what a guest may write block
+  // by block.
   if (found !== undefined && (found.stamp.fsType === 'share') === (volume.fsType === 'share')) return found;
   throw new DriverFailure('VolumeMissing', `volume ${volume.name} of ${vm} is not in the pool ${volume.pool}`, true);
 }
 
 /**
- * Attaches the declared volumes of a VM that is about to start, and takes out those that it no longer has. Call it before the
- * volumes get their stamps. Rejects with a `DriverFailure` or a system error.
+ * Attaches the declared volumes of a VM that is about to start, and detaches those that it no longer has. Call it
+ * before the volumes' `stamp.json` is updated for this start. Rejects with a `DriverFailure` or a system error.
  */
 export async function attachDeclared(host: VmHost, store: VolumeStore, vm: DriverVm): Promise<void> {
   const { layout } = host;

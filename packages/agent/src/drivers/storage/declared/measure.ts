@@ -15,7 +15,7 @@ const MIB = 1_048_576;
 const MEASURE_MS = 3_600_000;
 /** Unit of `st_blocks`: stat(2). */
 const BLOCK_BYTES = 512;
-/** The assumed maximum ratio of a file system's compression. If it is higher, the copy fails for lack of room. */
+/** The assumed maximum compression ratio of a file system. If the real one is higher, the copy runs out of space. */
 const COMPRESSION_MAX = 20;
 
 type Place = Pick<DataPlace, 'type' | 'path'>;
@@ -48,7 +48,10 @@ export async function checkAdoptable(layout: Layout, name: string, place: Place)
     throw new DriverFailure('NotAdoptable', `${dataPlaceText(place)} of ${name} ${problem}`, false);
 }
 
-/** du also fails if the guest deletes a file meanwhile, and still prints its sum. */
+/**
+ * Sums a folder with du. Its exit code is ignored: du also fails if the guest deletes a file meanwhile, and still
+ * prints its sum.
+ */
 async function sumOf(folder: string, unit: '--bytes' | '--inodes'): Promise<number> {
   const result = await exec(['du', '--summarize', unit, '--', folder], {
     env: toolEnvironment(),
@@ -59,7 +62,7 @@ async function sumOf(folder: string, unit: '--bytes' | '--inodes'): Promise<numb
   throw new DriverFailure('HostError', `cannot measure ${folder}: ${result.spawnError ?? result.stderr.trim()}`, true);
 }
 
-/** The bytes of large files that must be holes, because no compression would explain them. */
+/** Estimates the holes in a folder's large files: the bytes of their length that no compression would explain. */
 async function holeBytes(folder: string): Promise<number> {
   const argv = ['find', folder, '-type', 'f', '-size', '+64M', '-printf', '%i %s %b\\n'] as const;
   const { stdout } = await exec(argv, { env: toolEnvironment(), timeoutMs: MEASURE_MS });

@@ -1,4 +1,6 @@
-/** Makes a volume from an image or a share in a VM's directory, and the reverse. The source stays valid in both. */
+/**
+ * Turns an image or a share in a VM's directory into a volume (adopt), and back (release). Neither changes the source.
+ */
 import { dirname, join } from 'node:path';
 import { assert } from '@n3x/core/base/assert';
 import { placeTypeOf } from '@n3x/core/model/volume/vm-data';
@@ -23,8 +25,8 @@ const MIB = 1_048_576;
 /** Unit of `st_blocks`: stat(2). */
 const BLOCK_BYTES = 512;
 
-/** Gives a file a second name. False if the two are on different file systems. */
-async function linked(from: string, to: string): Promise<boolean> {
+/** Creates a hard link. Returns false if that is not possible, as between different file systems. */
+async function tryHardLink(from: string, to: string): Promise<boolean> {
   return (
     (await unlessCode(
       link(from, to).then(() => true),
@@ -34,8 +36,8 @@ async function linked(from: string, to: string): Promise<boolean> {
   );
 }
 
-/** A copy that fills a disk would stop the other guests on it. */
-function checkRoom(where: string, freeBytes: number, neededBytes: number): void {
+/** Throws `DiskFull` unless the copy fits. A copy that fills a disk would stop the other guests on it. */
+function checkFreeSpace(where: string, freeBytes: number, neededBytes: number): void {
   if (neededBytes < freeBytes) return;
   const message = `the copy needs ${Math.ceil(neededBytes / MIB)} MiB, and ${where} has ${Math.floor(freeBytes / MIB)} MiB free: make room there`;
   throw new DriverFailure('DiskFull', message, true);
@@ -46,10 +48,11 @@ function run(...argv: [string, ...string[]]): ReturnType<typeof exec> {
 }
 
 /**
- * Tries a reflink. btrfs makes one only between files that agree on NOCOW, which can change while a file is empty. Without a
- * reflink, the file keeps that flag, as under microvm.nix. Other file systems refuse or ignore it.
+ * Tries to copy by reflink, and returns whether that worked. btrfs needs both files to agree on NOCOW, so it tries both
+ * settings on the empty target. If both fail, the target keeps NOCOW, as under microvm.nix. Other file systems refuse
+ * or ignore that flag.
  */
-async function cloned(from: string, to: string): Promise<boolean> {
+async function tryReflink(from: string, to: string): Promise<boolean> {
   for (const flag of ['-C', '+C']) {
     await truncate(to);
     await run('chattr', flag, to);
@@ -58,9 +61,12 @@ async function cloned(from: string, to: string): Promise<boolean> {
   return false;
 }
 
-/** Copies into an existing image that reads as zeros. Between files it tries a reflink, and only otherwise needs room. */
+/**
+ * Copies into an existing image that reads as zeros. Between files it first tries a reflink. Only a real copy checks
+ * the free space.
+ */
 async function copyImage(from: string, to: string, isToDevice: boolean, needRoom: () => Promise<void>): Promise<void> {
-  if (isToDevice || !(await cloned(from, to))) {
+  if (isToDevice || !(await tryReflink(from, to))) {
     await needRoom();
     const { code, stderr, spawnError } = isToDevice
       ? await run('dd', `if=${from}`, `of=${to}`, 'bs=64K', 'conv=sparse,notrunc,nocreat', 'status=none')
@@ -72,7 +78,7 @@ async function copyImage(from: string, to: string, isToDevice: boolean, needRoom
 }
 
 async function checkPoolRoom(driver: PoolDriver, bytes: number): Promise<void> {
-  checkRoom('the pool', await bytesToFill(driver), bytes);
+  checkFreeSpace('the pool', await bytesToFill(driver), bytes);
 }
 
 async function adoptImage(path: string, driver: PoolDriver, directory: string, bytes: number): Promise<void> {
@@ -81,7 +87,7 @@ async function adoptImage(path: string, driver: PoolDriver, directory: string, b
   if (size > bytes) throw new DriverFailure('NotAdoptable', `${path} has grown meanwhile: try again`, false);
   const isFile = driver instanceof DirectoryPool;
   const image = join(directory, IMAGE_FILE);
-  if (isFile && (await linked(path, image))) {
+  if (isFile && (await tryHardLink(path, image))) {
     if ((await lstat(image)).ino !== ino) throw new FileRefused(path, 'was replaced meanwhile');
     await closeToOthers(image);
   } else {
@@ -89,7 +95,7 @@ async function adoptImage(path: string, driver: PoolDriver, directory: string, b
     const opened = `/proc/${process.pid}/fd/${source.file.fd}`;
     await copyImage(opened, await driver.open(directory), !isFile, () => checkPoolRoom(driver, blocks * BLOCK_BYTES));
   }
-  // A volume has whole MiB. This also makes the guest's last writes durable.
+  // The size of a volume is a whole number of MiB. Growing also makes the guest's last writes durable.
   await driver.grow(directory, bytes);
 }
 
@@ -127,7 +133,7 @@ export function adoptPlace(
   });
 }
 
-/** Gives the data of a volume its plain form at `copy`. */
+/** Writes the data of a volume to `copy`, as a plain image file or folder. */
 async function copyOut(
   host: VmHost,
   { driver, directory, stamp, usedBytes }: FoundVolume,
@@ -136,7 +142,7 @@ async function copyOut(
   const image = await driver.open(directory);
   const needRoom = async (): Promise<void> => {
     const { bavail, bsize } = await statfs(dirname(copy));
-    checkRoom(dirname(dirname(copy)), bavail * bsize, usedBytes);
+    checkFreeSpace(dirname(dirname(copy)), bavail * bsize, usedBytes);
   };
   if (stamp.fsType === 'share') {
     await needRoom();
@@ -144,7 +150,7 @@ async function copyOut(
     for (const folder of [copy, mountPoint]) await mkdir(folder);
     return await runShare(host, 'copy-out', [image, copy, mountPoint]);
   }
-  if (driver instanceof DirectoryPool && (await lstat(image)).isFile() && (await linked(image, copy))) return;
+  if (driver instanceof DirectoryPool && (await lstat(image)).isFile() && (await tryHardLink(image, copy))) return;
   await writeFile(copy, '', { flag: 'wx', mode: CLOSED_MODE });
   await copyImage(image, copy, false, needRoom);
   await host.layout.own(copy);

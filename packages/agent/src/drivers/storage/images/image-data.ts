@@ -14,11 +14,11 @@ type Measured = Pick<ImageContent, 'digest' | 'usedMib'>;
 /** Gets the offset up to which an image has been read. */
 export type OnRead = (offset: number) => void;
 
-/** Each MiB of the first `bytes` that is not all zeros. It is valid until the next one is asked for. */
+/** Yields each MiB of the first `bytes` that is not all zeros. A block is valid until the next one is requested. */
 async function* blocksOf(image: PooledImage, bytes: number, signal?: AbortSignal, onRead?: OnRead) {
   await using file = await ImageFile.open(image, 'r');
   const data = await image.driver.data(image.directory, signal);
-  // Pools differ in what they call data, and the blocks must not.
+  // Round to whole MiB: pools report data in different units, and the blocks must be the same in all of them.
   const whole = data.flatMap((one) => span(Math.floor(one.offset / MIB) * MIB, Math.ceil(endOf(one) / MIB) * MIB));
   const ranges = cut(common(span(0, bytes), union(whole, [])), MIB);
   const zeros = Buffer.alloc(MIB);
@@ -34,7 +34,7 @@ async function* blocksOf(image: PooledImage, bytes: number, signal?: AbortSignal
   };
   for (let found = await read(); found !== undefined; ) {
     signal?.throwIfAborted();
-    // The disk reads on meanwhile. Its failure counts only if the caller goes on too.
+    // Read ahead. A failure of that read only matters if the caller asks for the next block.
     const coming = read();
     coming.catch(() => undefined);
     if (!found.block.equals(zeros.subarray(0, found.block.length))) yield found;
@@ -43,14 +43,17 @@ async function* blocksOf(image: PooledImage, bytes: number, signal?: AbortSignal
   }
 }
 
-/** The digest of an image, from its data in order. Other threads hash the blocks, which costs as much as their transfer. */
+/**
+ * Computes the digest of an image from its data, in order. The blocks are hashed in other threads, because that costs
+ * as much as their transfer.
+ */
 export class ImageDigest {
   readonly #bytes: number;
   readonly #hash = createHash('sha256');
   readonly #block = Buffer.alloc(MIB);
   readonly #zeros = Buffer.alloc(MIB);
   readonly #hashing: { readonly offset: number; readonly sum: Promise<ArrayBuffer> }[] = [];
-  /** Where the block begins in the image. */
+  /** The offset of the current block in the image. */
   #begun = 0;
   #usedMib = 0;
 
@@ -94,7 +97,7 @@ export class ImageDigest {
   }
 }
 
-/** The digest of an image of `bytes`, and the data in it. Both are the same in every pool. */
+/** Returns the digest of an image of `bytes`, and the MiB of data in it. Both are the same in every pool. */
 export async function measure(
   image: PooledImage,
   bytes: number,

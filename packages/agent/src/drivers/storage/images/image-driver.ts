@@ -1,4 +1,4 @@
-/** The image driver of a host. It performs the loop's actions on images and reports what it finds. */
+/** The image driver of a host. It performs the image reconciler's actions and reports what it finds. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { imageFor } from '@n3x/core/host/images/reconcile';
 import type { ImageProgress } from '@n3x/core/model/image/image';
@@ -16,7 +16,10 @@ import type { Pool } from '../pools/pool.ts';
 import type { SnapshotImages } from '../pools/snapshot-images.ts';
 import type { ImageSink, ImageStore } from './image-store.ts';
 
-/** In ms: the time between two checks of the pools, between two reports of progress, and for actions when n3xd ends. */
+/**
+ * In ms: the interval between two checks of the pools, the interval between two reports of progress, and the wait for
+ * actions when n3xd ends.
+ */
 const POLL_MS = 10_000;
 const PROGRESS_MS = 500;
 const CLOSE_MS = 2_000;
@@ -135,7 +138,7 @@ export class ImageDriver implements ImagePort {
         : fetchImage(work, action.content, source(action.sourceId), journal));
       await store.finish(place, content);
     } catch (error) {
-      // The loop keeps trying while attempts get further.
+      // Report the last progress, because the reconciler keeps retrying as long as attempts get further.
       if (!signal.aborted) tell();
       throw error;
     } finally {

@@ -22,7 +22,7 @@ import { DriverFailure } from '../../../base/failure.ts';
 import { exists, namesIn, readIfThere } from '../../../base/files.ts';
 import { type MemberView, readMark } from '../../../base/mark.ts';
 import { findOwner } from '../../../base/owner.ts';
-import { needRoom } from '../copy/copy-link.ts';
+import { requirePoolSpace } from '../copy/copy-link.ts';
 import { removeReceipt } from '../copy/copy-receipt.ts';
 import { clearInPool } from '../pools/own-files.ts';
 import { bytesToFill, IMAGE_FILE } from '../pools/pool-driver.ts';
@@ -50,7 +50,10 @@ export interface ImageSink {
   onWritten(offset: number): void;
 }
 
-/** A damaged record makes the image incomplete, so it is fetched again. */
+/**
+ * Reads the record of a whole image. Returns undefined if the image is incomplete or its record is damaged, so that it
+ * is fetched again.
+ */
 async function contentIn(directory: string): Promise<ImageContent | undefined> {
   const text = await readIfThere(join(directory, RECORD_FILE));
   if (text === undefined || !(await exists(join(directory, IMAGE_FILE)))) return undefined;
@@ -61,7 +64,10 @@ async function contentIn(directory: string): Promise<ImageContent | undefined> {
   }
 }
 
-/** Rejects if a volume would get zeros in place of the rest of an image. */
+/**
+ * Returns the stored size of an image. Rejects if it is shorter than its content, because a volume would get zeros in
+ * place of the rest.
+ */
 async function storedSize({ driver, directory, content }: PooledImage & { readonly content: ImageContent }) {
   const stored = await driver.size(directory);
   if (stored !== undefined && stored.bytes >= content.bytes) return stored;
@@ -74,7 +80,7 @@ export class ImageStore {
   readonly #volumes: VolumeStore;
   readonly #marks: VolumePlaces;
   readonly #member: MemberView | undefined;
-  /** The running copies into volumes. No two of them may count on the same room. */
+  /** The running copies into volumes. They are tracked so that no two count on the same free space. */
   readonly #copies = new Set<{ readonly pool: string; readonly bytes: number }>();
 
   /** Without `member`, everything in a pool belongs to this host. */
@@ -84,7 +90,10 @@ export class ImageStore {
     this.#member = member;
   }
 
-  /** All images that can be read, whoever created them. The volume driver reports a pool that has failed. */
+  /**
+   * Lists all readable images, whoever created them, or `only` those with that id. It skips a pool that has failed,
+   * which the volume driver reports.
+   */
   async list(only?: string): Promise<ImagePlace[]> {
     const found = this.#volumes.pools.map(({ name }) => this.#placesIn(name, only).catch(() => []));
     return (await Promise.all(found)).flat();
@@ -96,7 +105,10 @@ export class ImageStore {
     throw new DriverFailure('ImageMissing', `the image ${id} is not on the disks of this host`, true);
   }
 
-  /** The directory for an image. It keeps its content between attempts, and may be whole already. */
+  /**
+   * Returns the directory for an image, and creates it if needed. It keeps its content between attempts, and may be
+   * whole already.
+   */
   async begin(id: string, pool: string): Promise<ImagePlace> {
     const folder = join(await this.#volumes.poolToFill(pool), FOLDER);
     const earlier = (await this.#placesIn(pool, id)).find(({ isOwn }) => isOwn);
@@ -106,7 +118,7 @@ export class ImageStore {
     }
     await mkdir(folder, { recursive: true });
     const plain = join(folder, imageIdSchema.parse(id));
-    // It is empty if a crash came before its mark.
+    // A directory without files is free. It remains if a crash came before its `n3x-host.json` was written.
     const isTaken = (await namesIn(plain)).some((name) => !name.endsWith('.tmp'));
     const directory = isTaken ? `${plain}@${randomBytes(4).toString('hex')}` : plain;
     await mkdir(directory, { recursive: true });
@@ -123,7 +135,7 @@ export class ImageStore {
 
   /** Makes an image whole. Its data must be durable. */
   async finish({ id, driver, directory }: ImagePlace, content: ImageContent): Promise<void> {
-    // No fetch could continue in a sealed image.
+    // Remove the receipt first, because a fetch could not continue in a sealed image.
     await removeReceipt(directory);
     await driver.seal(directory);
     await writeFileAtomically(join(directory, RECORD_FILE), `${JSON.stringify(content)}\n`, 0o644);
@@ -137,7 +149,7 @@ export class ImageStore {
     }
   }
 
-  /** Deletes one directory. The mark goes last, so the rest of it always has an owner. */
+  /** Deletes one directory. Its `n3x-host.json` is removed last, so that the remains always have an owner. */
   async erase(pool: string, directory: string): Promise<void> {
     await this.#unrecord(directory);
     await this.#volumes.driver(pool).remove(directory);
@@ -145,7 +157,10 @@ export class ImageStore {
     await syncDirectory(dirname(directory));
   }
 
-  /** The images that others left in the pools, and those that a recovery has forgotten. */
+  /**
+   * Lists the images that another cluster or host left in the pools, and those that the cluster has forgotten in a
+   * recovery.
+   */
   async left(): Promise<LeftVolume[]> {
     const cluster = this.#member?.()?.state.cluster;
     return (await this.list())
@@ -160,7 +175,10 @@ export class ImageStore {
       }));
   }
 
-  /** The file or device of an image, which runners can read and not write. A device loses that at each boot. */
+  /**
+   * Returns the file or device of an image, after making it read-only for runners. A device loses those permissions at
+   * each boot.
+   */
   async pathForRunner(id: string): Promise<string> {
     const { driver, directory } = await this.whole(id);
     const path = await driver.open(directory);
@@ -197,17 +215,20 @@ export class ImageStore {
         await (await import('./image-data.ts')).copyData(image, { driver, directory }, image.content.bytes);
       };
       if (isClone && (await driver.abilities()).snapshots === 'instant') await fill();
-      else await this.#withRoom(volume, image.content.usedMib * MIB, fill);
+      else await this.#withFreeSpace(volume, image.content.usedMib * MIB, fill);
       return volume.sizeMib;
     });
   }
 
-  /** Rejects with `DiskFull` in place of a copy that would fill the pool, at each attempt, under its running guests. */
-  async #withRoom({ name, pool }: HostVolume, bytes: number, copy: () => Promise<void>): Promise<void> {
+  /**
+   * Runs `copy` if the pool has enough free space, and otherwise rejects with `DiskFull`. Without this check, each
+   * attempt would fill the pool under its running guests.
+   */
+  async #withFreeSpace({ name, pool }: HostVolume, bytes: number, copy: () => Promise<void>): Promise<void> {
     const freeBytes = await bytesToFill(this.#volumes.driver(pool));
     const reserveBytes = (this.#volumes.pools.find((one) => one.name === pool)?.reserveMib ?? 0) * MIB;
     const keptBytes = [...this.#copies].reduce((sum, one) => sum + (one.pool === pool ? one.bytes : 0), reserveBytes);
-    needRoom(`the image in volume ${name}`, pool, freeBytes, bytes, keptBytes);
+    requirePoolSpace(`the image in volume ${name}`, pool, freeBytes, bytes, keptBytes);
     const running = { pool, bytes };
     this.#copies.add(running);
     await copy().finally(() => this.#copies.delete(running));
@@ -232,7 +253,7 @@ export class ImageStore {
         const found = { id, pool, ...(mark && { mark }), ...(content && { content }) };
         return { ...found, directory, driver: this.#volumes.driver(pool), isOwn: await this.#marks.isOwn(directory) };
       };
-      // One that cannot be read must not hide the others. The log then says that this host no longer finds it.
+      // An unreadable image must not hide the others. The log then says that this host no longer finds it.
       places.push(
         ...(await reads.run(pool, () =>
           read().then(

@@ -9,7 +9,7 @@ import type { JournalPort } from '@n3x/core/ports/journal';
 import { mkdir, rename, rm, statfs } from '../../../base/disk.ts';
 import { exec } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
-import { CopyLink, needRoom, type VolumeSource } from '../copy/copy-link.ts';
+import { CopyLink, requirePoolSpace, type VolumeSource } from '../copy/copy-link.ts';
 import { readReceipt, removeReceipt } from '../copy/copy-receipt.ts';
 import { logReceived, receiveRanges } from '../copy/range-receiver.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
@@ -22,16 +22,19 @@ import { download } from './intake/download.ts';
 import { receiveUpload } from './upload.ts';
 
 const MIB = 1_048_576;
-/** Bytes of the source between two checks of the room. */
-const ROOM_BYTES = 16 * MIB;
-/** The same for a copy between volumes. A block pool runs a program to tell its room. */
-const COPY_ROOM_BYTES = 64 * MIB;
+/** Bytes of the source between two checks of the free space. */
+const SPACE_CHECK_BYTES = 16 * MIB;
+/**
+ * The same interval for a copy between volumes. It is longer, because a block pool runs a program to get its free
+ * space.
+ */
+const COPY_SPACE_CHECK_BYTES = 64 * MIB;
 
 type Make = Extract<ImageAction, { type: 'make' }>;
 /** An image that arrives as a file. */
 type FromFile = Make & { readonly source: { readonly type: 'url' | 'catalogue' | 'upload' } };
 
-/** What both kinds of work need. */
+/** What every way of filling an image needs. */
 export interface Work {
   readonly place: ImagePlace;
   /** Bytes that must stay free for the guests. */
@@ -40,11 +43,14 @@ export interface Work {
   readonly onProgress: (progress: ImageProgress) => void;
 }
 
-/** Rejects with `DiskFull` unless the directory has room. With a block pool, that is another disk than the pool's. */
-async function checkRoom({ place, reserveBytes }: Work, bytes: number): Promise<void> {
+/**
+ * Rejects with `DiskFull` unless the image's directory has enough free space. With a block pool, that directory is on a
+ * different disk from the pool's volumes.
+ */
+async function checkFreeSpace({ place, reserveBytes }: Work, bytes: number): Promise<void> {
   const { bavail, bsize } = await statfs(place.directory);
   const pool = place.driver instanceof DirectoryPool ? place.pool : `${place.pool}'s directory`;
-  needRoom('the image', pool, bavail * bsize, Math.max(1, bytes), reserveBytes);
+  requirePoolSpace('the image', pool, bavail * bsize, Math.max(1, bytes), reserveBytes);
 }
 
 function addressOf(source: Extract<Make['source'], { type: 'url' | 'catalogue' }>) {
@@ -55,7 +61,10 @@ function addressOf(source: Extract<Make['source'], { type: 'url' | 'catalogue' }
   throw new DriverFailure('Unsupported', `the catalogue has no ${source.entry}: upgrade n3x there`, true);
 }
 
-/** Puts the source into a file, and resolves with its SHA-256. It ends before the guests' reserve is used up. */
+/**
+ * Downloads the source or receives its upload into a file, and resolves with its SHA-256. It aborts before it would use
+ * the space that is reserved for guests.
+ */
 async function takeSource(work: Work, action: FromFile, to: string, client: Client): Promise<string> {
   const { source, limitMib } = action;
   const full = new AbortController();
@@ -65,9 +74,9 @@ async function takeSource(work: Work, action: FromFile, to: string, client: Clie
   const onProgress = (bytes: number, totalBytes?: number): void => {
     const step = source.type === 'upload' ? 'uploading' : 'downloading';
     work.onProgress({ step, bytes, ...(totalBytes === undefined ? {} : { totalBytes }) });
-    if (Math.abs(bytes - checkedBytes) < ROOM_BYTES) return;
+    if (Math.abs(bytes - checkedBytes) < SPACE_CHECK_BYTES) return;
     checkedBytes = bytes;
-    checkRoom(work, (totalBytes ?? bytes) - bytes).catch((error: unknown) => full.abort(error));
+    checkFreeSpace(work, (totalBytes ?? bytes) - bytes).catch((error: unknown) => full.abort(error));
   };
   try {
     const common = { to, limitBytes, onProgress };
@@ -80,25 +89,31 @@ async function takeSource(work: Work, action: FromFile, to: string, client: Clie
   }
 }
 
-/** Waits for the client of an upload. Its stream breaks with the signal. */
+/** Waits for the client of an upload, and returns its stream. The signal aborts that stream. */
 type Client = (signal: AbortSignal) => Promise<Readable>;
 
-/** Copies a volume into the image. Guests and other copies fill the pool meanwhile, so it ends at the guests' reserve. */
-async function copyWhileRoom(work: Work, from: PooledImage, bytes: number, onRead: OnRead): Promise<void> {
+/**
+ * Copies a volume into the image. Guests and other copies also fill the pool meanwhile, so it aborts when only the
+ * guests' reserve is left.
+ */
+async function copyWithinReserve(work: Work, from: PooledImage, bytes: number, onRead: OnRead): Promise<void> {
   const { place, reserveBytes } = work;
   const full = new AbortController();
   let checkedBytes = 0;
   await copyData(from, place, bytes, AbortSignal.any([work.signal, full.signal]), (offset) => {
     onRead(offset);
-    if (offset - checkedBytes < COPY_ROOM_BYTES) return;
+    if (offset - checkedBytes < COPY_SPACE_CHECK_BYTES) return;
     checkedBytes = offset;
     bytesToFill(place.driver)
-      .then((freeBytes) => needRoom('the image', place.pool, freeBytes, 1, reserveBytes))
+      .then((freeBytes) => requirePoolSpace('the image', place.pool, freeBytes, 1, reserveBytes))
       .catch((error: unknown) => full.abort(error));
   });
 }
 
-/** The guest wrote these bytes, so no program interprets them. After a failure, no copy stays in the pool. */
+/**
+ * Makes the image from a snapshot of a volume. A guest wrote these bytes, so no program may interpret them. After a
+ * failure, no copy stays in the pool.
+ */
 async function fromSnapshot(work: Work, part: PooledImage | undefined): Promise<ImageContent> {
   const { place, signal, reserveBytes } = work;
   const { driver, directory, pool } = place;
@@ -113,15 +128,15 @@ async function fromSnapshot(work: Work, part: PooledImage | undefined): Promise<
   await driver.remove(directory);
   const measured = await measure(part, bytes, signal, inPass(0));
   const storedBytes = storedMib(bytes) * MIB;
-  // A clone takes no room until the guest overwrites its blocks.
-  needRoom('the image', pool, await bytesToFill(driver), isClone ? 1 : measured.usedMib * MIB, reserveBytes);
+  // A clone takes no space until the guest overwrites its blocks.
+  requirePoolSpace('the image', pool, await bytesToFill(driver), isClone ? 1 : measured.usedMib * MIB, reserveBytes);
   try {
     if (isClone) {
       await driver.clone({ from: part.directory, to: directory });
       await driver.grow(directory, storedBytes);
     } else {
       await driver.create(directory, storedBytes);
-      await copyWhileRoom(work, part, bytes, inPass(1));
+      await copyWithinReserve(work, part, bytes, inPass(1));
     }
   } catch (error) {
     await driver.remove(directory);
@@ -148,7 +163,7 @@ async function fromFile(work: Work, action: FromFile, client: Client): Promise<I
   const intake = join(directory, INTAKE);
   const input = join(intake, 'source');
   const hasFiles = driver instanceof DirectoryPool;
-  // This gives the directory the flags for images, which the converted file inherits.
+  // This sets the file system flags for images on the directory, and the converted file inherits them.
   if (hasFiles) await driver.create(directory, 0);
   await mkdir(intake, { recursive: true, mode: 0o700 });
   const sha256 = await takeSource(work, action, input, client);
@@ -159,7 +174,7 @@ async function fromFile(work: Work, action: FromFile, client: Client): Promise<I
     format: action.format,
     limitBytes: action.limitMib * MIB,
     signal,
-    checkRoom: (bytes) => checkRoom(work, bytes),
+    checkRoom: (bytes) => checkFreeSpace(work, bytes),
   });
   const raw = hasFiles ? place : { directory: intake, driver: new DirectoryPool(intake, exec) };
   await rename(path, join(raw.directory, IMAGE_FILE));
@@ -167,7 +182,7 @@ async function fromFile(work: Work, action: FromFile, client: Client): Promise<I
   const storedBytes = storedMib(found.bytes) * MIB;
   if (hasFiles) await driver.grow(directory, storedBytes);
   else {
-    needRoom('the image', pool, await bytesToFill(driver), measured.usedMib * MIB, reserveBytes);
+    requirePoolSpace('the image', pool, await bytesToFill(driver), measured.usedMib * MIB, reserveBytes);
     await driver.create(directory, storedBytes);
     await copyData(raw, place, found.bytes, signal);
   }
@@ -187,7 +202,7 @@ export async function fetchImage(
   await rm(join(directory, INTAKE), { recursive: true, force: true });
   const onDurable = async (bytes: number) => onProgress({ step: 'copying', bytes, totalBytes: content.bytes });
   const began = performance.now();
-  // A copy that continues gets only a part of the data, so it is read again at its end.
+  // A resumed copy receives only part of the data, so its digest comes from reading the image at the end.
   const arriving = (await readReceipt(directory)) === undefined ? new ImageDigest(content.bytes) : undefined;
   const onData = arriving?.add.bind(arriving);
   const received = await CopyLink.use(`image ${id}`, { source, signal }, (link) =>
@@ -215,7 +230,7 @@ export async function restoreImage(
   const { pool, driver, directory } = place;
   await removeReceipt(directory);
   await driver.remove(directory);
-  needRoom('the image', pool, await bytesToFill(driver), usedMib * MIB, reserveBytes);
+  requirePoolSpace('the image', pool, await bytesToFill(driver), usedMib * MIB, reserveBytes);
   const storedBytes = storedMib(bytes) * MIB;
   const onWritten = (offset: number): void => onProgress({ step: 'downloading', bytes: offset, totalBytes: bytes });
   try {

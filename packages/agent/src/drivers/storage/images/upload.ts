@@ -1,4 +1,7 @@
-/** Receives an upload. Its pieces have lengths, because a connection that ends looks the same as one that breaks. */
+/**
+ * Receives an upload. It comes in length-prefixed pieces and ends with an empty one, because a connection that ends
+ * looks the same as one that breaks.
+ */
 import { createHash } from 'node:crypto';
 import type { Readable } from 'node:stream';
 import { open } from '../../../base/disk.ts';
@@ -19,7 +22,7 @@ export interface Receiving {
   readonly onProgress: (bytes: number) => void;
 }
 
-/** The bytes of the file. Rejects unless the last piece arrives. */
+/** Yields the bytes of the file, without the length prefixes. Rejects unless the final empty piece arrives. */
 async function* unframed(input: Readable): AsyncGenerator<Buffer> {
   const idle = setTimeout(() => input.destroy(), IDLE_MS);
   const header = Buffer.alloc(4);

@@ -7,7 +7,7 @@ import type { DrbdSetup } from '@n3x/core/ports/mirrors';
  */
 const THIS_HOST = '_this_host';
 
-/** Everything in the file of a resource. No text of a user is among it. */
+/** The values for the file of a resource. None of them comes from a user's text. */
 export interface ResourceFile {
   readonly name: string;
   readonly setup: DrbdSetup;
@@ -59,9 +59,9 @@ export function resourceText({ name, setup, version, disk, handler }: ResourceFi
       ],
       // A peer counts as lost after 5 s of silence, which is before its lease ends.
       ...['ping-int 3;', 'ping-timeout 20;', 'connect-int 3;', 'max-buffers 8000;'],
-      // Two ends that differ in this do not connect, so it waits until all hosts know it.
+      // Two ends that differ in this setting do not connect, so it is only set once all hosts support it.
       ...(setup.compares === true ? ['verify-alg sha256;'] : []),
-      // This is no secret. It keeps a former peer from being taken for the current one.
+      // The value is not really secret. It keeps a former peer from being mistaken for the current one.
       ...['cram-hmac-alg sha256;', `shared-secret "${name}-${pairedAt}";`],
     ]),
     ...on(THIS_HOST, node, setup.address),

@@ -39,11 +39,16 @@ import {
   tool,
 } from './engine.ts';
 
-/** It is not below /run/n3x, which systemd removes when n3xd stops. The kernel needs these files meanwhile. */
+/**
+ * Directory of the run-time files. It is not below /run/n3x, which systemd removes when n3xd stops: the kernel still
+ * needs these files then.
+ */
 export const DRBD_DIRECTORY = '/run/n3x-drbd';
 const HANDLER = scriptText(new URL('fence-peer.sh', import.meta.url));
 const HELPER = '/sys/module/drbd/parameters/usermode_helper';
-/** Time in ms that a resource may be frozen without a request, before n3xd makes one in place of the handler. */
+/**
+ * Time in ms that a resource may be frozen without a request from the handler, before n3xd makes that request itself.
+ */
 const HANDLER_LATE_MS = 5_000;
 /** Sets the ninth field of the metadata's generation identifiers, so that DRBD marks all blocks (`m_set_uuid` in drbd-utils). */
 const FULL_SYNC = '::::::::1';
@@ -75,10 +80,15 @@ function runFile(name: string, ending: 'res' | 'json' | 'asks'): string {
   return join(DRBD_DIRECTORY, `${name}.${ending}`);
 }
 
-/** The DRBD mirrors of one pool. */
+/**
+ * The DRBD mirrors of one pool.
+ *
+ * When a primary loses its peer, DRBD freezes its I/O and runs the fence-peer handler. That leaves an "ask": a request
+ * to continue alone, which n3xd grants or refuses.
+ */
 export class DrbdEngine implements Engine {
   readonly #options: DrbdOptions;
-  /** Frozen resources without a handler: since when, and the request that stands in for it. */
+  /** Frozen resources without a running handler: since when, and the request that n3xd makes in its place. */
   readonly #unasked = new Map<string, { readonly sinceMs: number; readonly ask: string }>();
   readonly #memories = new Map<string, DrbdMemory>();
 
@@ -88,7 +98,8 @@ export class DrbdEngine implements Engine {
 
   async inspect(): Promise<FoundMirror[]> {
     const names = await mirrorsIn(this.#options.path);
-    // These come first. Otherwise the link to a former peer could be taken for one to the new peer.
+    // Read the setups before the statuses. Otherwise the link to a former peer could be mistaken for a link to the new
+    // peer.
     const setups = await Promise.all(names.map((name) => readIfThere(runFile(name, 'json'))));
     const statuses = names.length === 0 ? new Map<string, DrbdStatus>() : await this.#statuses();
     const settings = parseSettings(
@@ -106,7 +117,7 @@ export class DrbdEngine implements Engine {
         continue;
       }
       const setup = setupSchema.parse(JSON.parse(text));
-      const ask = await this.#ask(name, status);
+      const ask = await this.#pendingAsk(name, status);
       const { disk, link, isPeerOpen, isComparing, differingKib } = status;
       const { allowsSecond = false, backing } = settings.get(name) ?? {};
       const bytes = backing === undefined ? undefined : await deviceBytes(backing);
@@ -138,7 +149,7 @@ export class DrbdEngine implements Engine {
       case 'connect':
         return await this.#adm('connect', ...(action.discards ? ['--discard-my-data'] : []), name);
       case 'disconnect':
-        // A secondary that leaves a primary in order marks its own disk as outdated.
+        // Forced, because a secondary that disconnects gracefully from a primary marks its own disk as outdated.
         return await this.#adm('disconnect', '--force', name);
       case 'stamp':
         return await stampMirror(join(this.#options.path, name), { epoch: action.epoch });
@@ -146,7 +157,8 @@ export class DrbdEngine implements Engine {
         return await this.#answer(name, action.ask, action.isGranted);
       case 'open':
         await stampMirror(join(this.#options.path, name), { epoch: action.epoch });
-        // The file keeps forbidding it. So a new connection allows only one primary.
+        // Only the running connection allows two primaries. The configuration file still forbids it, so a new
+        // connection allows only one.
         if (action.isSecond === true) await this.#adm('net-options', '--allow-two-primaries=yes', name);
         return await this.#adm('primary', name);
       case 'forbidSecond':
@@ -185,8 +197,11 @@ export class DrbdEngine implements Engine {
     return memory;
   }
 
-  /** The waiting request. drbdadm gives up on a handler after some minutes, and DRBD then stays frozen without one. */
-  async #ask(name: string, { isFrozen, isPrimary, link }: DrbdStatus): Promise<string | undefined> {
+  /**
+   * Returns the id of the pending request. drbdadm gives up on a handler after some minutes, and DRBD then stays frozen
+   * without one. In that case this creates a substitute request.
+   */
+  async #pendingAsk(name: string, { isFrozen, isPrimary, link }: DrbdStatus): Promise<string | undefined> {
     const ask = (await namesIn(runFile(name, 'asks'))).find((file) => !file.includes('.'));
     if (ask !== undefined || !isFrozen || !isPrimary || (link !== 'alone' && link !== 'searching')) {
       this.#unasked.delete(name);
@@ -237,7 +252,7 @@ export class DrbdEngine implements Engine {
     await this.#configure({ name, setup, version, disk });
     if (blank === undefined) await this.#beforeAttach({ name, setup, version, disk }, image, isSpare);
     if (blank !== undefined) {
-      // This only keeps drbdadm from asking. The file is new.
+      // `--force` only keeps drbdadm from prompting. The file is new.
       await this.#adm('create-md', '--force', name);
       await using file = await open(blank, 'r+');
       await file.sync();
@@ -249,7 +264,10 @@ export class DrbdEngine implements Engine {
     await writeFileAtomically(runFile(name, 'json'), JSON.stringify(setup), 0o600);
   }
 
-  /** An image that may lack writes which DRBD counts as stored gets a full resynchronisation. The only good one never does. */
+  /**
+   * Prepares an existing image before it is attached. An image that may lack writes which DRBD counts as stored is
+   * marked for a full resynchronisation, unless it is the only good image.
+   */
   async #beforeAttach({ name, setup, version, disk }: Resource, image: string, isSpare: boolean): Promise<void> {
     const { exec } = this.#options;
     const before = await this.#status(name);
@@ -261,14 +279,16 @@ export class DrbdEngine implements Engine {
     if (before?.isPeerPartial === true && version === 8) await tool(exec, [...meta, 'set-gi', FULL_SYNC]);
     if (before?.hasLostFlush !== true && (await hasWrittenThrough(image))) return;
     const isPartial = (await tool(exec, [...meta, 'dstate'])).startsWith('Inconsistent');
-    // A resource that is up without its image has dropped it after an error.
+    // Whether the peer has all data, so that this image may be discarded. A resource that is up without its image has
+    // dropped it after an error.
     const isReplaceable = isSpare && (await this.#status(name))?.isPeerGood === true;
     if (isPartial || isReplaceable) await tool(exec, [...meta, 'invalidate']);
   }
 
   /**
-   * The new space begins with the former metadata, which differs between the hosts. So a first step adds only that, and DRBD
-   * copies it once the peer has agreed. A later call adds the rest, which is zeros.
+   * Resizes the DRBD device in two steps. The new space begins with the former metadata, which differs between the
+   * hosts. So the first step adds only that, and DRBD copies it once the peer has agreed. A later call adds the rest,
+   * which is zeros.
    */
   async #grow({ name, sizeMib }: MirrorRef): Promise<void> {
     const { sizeKib = 0, link, differingKib } = (await this.#status(name)) ?? {};
@@ -280,7 +300,10 @@ export class DrbdEngine implements Engine {
     else if (link === 'equal' && differingKib === undefined) await this.#adm('--', '--assume-clean', 'resize', name);
   }
 
-  /** DRBD tells only the kernel's log whether a comparison was whole. So this notes how much it must read. */
+  /**
+   * Starts an online verification of a range. DRBD reports only in the kernel's log whether it completed, so this
+   * records how much it must read.
+   */
   async #compare(name: string, fromMib: number, toMib = Number.POSITIVE_INFINITY): Promise<void> {
     const memory = this.#memory(name);
     memory.comparedAtKib = Number.POSITIVE_INFINITY;
@@ -290,7 +313,10 @@ export class DrbdEngine implements Engine {
     memory.comparedAtKib = readKib + Math.min(sizeKib, toMib * KIB_PER_MIB) - fromMib * KIB_PER_MIB;
   }
 
-  /** The next connection copies the marked blocks from the end with the newer data. A primary becomes that by itself. */
+  /**
+   * Disconnects, so that the next connection copies the differing blocks from this end. DRBD copies from the end with
+   * the newer data generation. A primary gets a new one by itself, and a secondary needs `new-current-uuid`.
+   */
   async #repair(name: string): Promise<void> {
     await this.#adm('disconnect', '--force', name);
     if ((await this.#status(name))?.isPrimary === false) await this.#adm('new-current-uuid', `${name}/0`);

@@ -1,6 +1,7 @@
 /**
- * The size of the file below a DRBD device. DRBD looks for its metadata at the end of that file, and moves it there only
- * when the device is resized. So a file that was enlarged before a reboot must get its former size back.
+ * Enlarges the backing file of a DRBD device. DRBD looks for its metadata at the end of that file, and moves it there
+ * only when the device is resized. So a file that was enlarged, but not used before a reboot, must get its former size
+ * back.
  */
 import { dirname, join } from 'node:path';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';
@@ -9,7 +10,7 @@ import type { Exec } from '../../../base/exec.ts';
 import { readIfThere, unlessMissing } from '../../../base/files.ts';
 import { MIB, mirrorsIn, tool } from './engine.ts';
 
-/** The name of that file in the directory of its mirror. */
+/** The name of the backing file in the directory of its mirror. */
 export const IMAGE = 'backing.img';
 const BLOCK_BYTES = 512;
 /** The superblock is in the last 4 KiB. Its magic number differs in the last byte between versions (`struct meta_data_on_disk`). */
@@ -37,7 +38,10 @@ async function isZerosAfter(image: string, offset: number): Promise<boolean> {
   }
 }
 
-/** The bytes that the images in a pool may still take. A trim reaches them through DRBD and the loop device, and leaves holes. */
+/**
+ * Returns the bytes of holes in a pool's images, which they may still allocate. A guest's trim reaches them through
+ * DRBD and the loop device, and leaves holes.
+ */
 export async function holeBytes(pool: string): Promise<number> {
   let bytes = 0;
   for (const name of await mirrorsIn(pool)) {
@@ -47,7 +51,7 @@ export async function holeBytes(pool: string): Promise<number> {
   return bytes;
 }
 
-/** Enlarges the file, and its loop device. After a failure, the file has no more than it had. */
+/** Enlarges the file and its loop device. If the allocation fails, the file gets its former size back. */
 export async function enlargeImage(exec: Exec, image: string, loop: string, mib: number): Promise<void> {
   const { size } = await stat(image);
   if (await endsInMetadata(image)) await writeFileAtomically(notePath(image), `${size}\n`, 0o644);
@@ -60,7 +64,7 @@ export async function enlargeImage(exec: Exec, image: string, loop: string, mib:
   await tool(exec, ['losetup', '--set-capacity', loop]);
 }
 
-/** Takes back an enlargement that DRBD has not used. DRBD must not have the loop device. */
+/** Reverts an enlargement that DRBD has not used. The loop device must not be attached to DRBD. */
 export async function undoEnlargement(exec: Exec, image: string, loop: string): Promise<void> {
   const formerBytes = Number(await readIfThere(notePath(image)));
   if (!Number.isSafeInteger(formerBytes) || formerBytes <= 0 || (await endsInMetadata(image))) return;

@@ -1,6 +1,7 @@
 /**
- * The loop device below DRBD. DRBD takes a completed write for a stored one: it sends no flush after a block of a
- * resynchronisation, and ignores a flush that fails. docs/internals/decisions/mirror-images.md has the details.
+ * Manages the loop device below DRBD, and makes its writes synchronous. DRBD assumes that a completed write is stored:
+ * it sends no flush after a block of a resynchronisation, and ignores a flush that fails.
+ * docs/internals/decisions/mirror-images.md has the details.
  */
 import { release } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -15,7 +16,10 @@ import { tool } from './engine.ts';
 
 /** The file systems for direct I/O. btrfs stores a wrong checksum if a guest changes a page during its direct write. */
 const DIRECT = ['ext4', 'xfs'];
-/** Before this version of Linux, the direct writes of a loop device ignore the attribute. */
+/**
+ * Before this version of Linux, the direct writes of a loop device ignore the file's synchronous attribute (`chattr
+ * +S`).
+ */
 const DIRECT_LINUX = 6;
 
 /** Two calls of `losetup --find` at the same time may choose the same device. */
@@ -26,7 +30,7 @@ async function loopsOf(exec: Exec, image: string): Promise<string[]> {
   return (await tool(exec, argv)).split('\n').filter((line) => line !== '');
 }
 
-/** The loop device of an image. It gets one if it has none. */
+/** Returns the loop device of an image, and attaches one if it has none. */
 export function attachLoop(exec: Exec, image: string): Promise<string> {
   return loops.run('loop', async () => {
     const [known] = await loopsOf(exec, image);
@@ -50,7 +54,7 @@ export function hasWrittenThrough(image: string): Promise<boolean> {
   return exists(markOf(image));
 }
 
-/** False if the file system has no such attribute. */
+/** Sets the attribute for synchronous writes. Returns false if the file system does not have it. */
 async function setSynchronous(exec: Exec, image: string): Promise<boolean> {
   try {
     await tool(exec, ['chattr', '+S', image]);
@@ -62,7 +66,10 @@ async function setSynchronous(exec: Exec, image: string): Promise<boolean> {
   }
 }
 
-/** Lets each write complete only when it is on the disk. DRBD may be using the device. ZFS has no attribute for that. */
+/**
+ * Makes each write to the image complete only when it is on the disk. It is safe while DRBD uses the device. On ZFS it
+ * has no effect, because ZFS lacks the attribute.
+ */
 export async function writeThrough(exec: Exec, image: string, loop: string): Promise<void> {
   const isDirect =
     Number.parseInt(release(), 10) >= DIRECT_LINUX && DIRECT.includes(fileSystemName((await statfs(image)).type));
@@ -78,7 +85,8 @@ export async function writeThrough(exec: Exec, image: string, loop: string): Pro
     await using file = await open(image, 'r');
     await file.sync();
     return await writeFileAtomically(markOf(image), '', 0o644).catch((error: unknown) => {
-      // A full pool must not keep its mirrors down. Without the mark, an image only gets a longer resynchronisation.
+      // A full pool must not keep its mirrors down. Without the file `write-through`, an image only gets a longer
+      // resynchronisation.
       if (!isFull(error)) throw error;
     });
   }

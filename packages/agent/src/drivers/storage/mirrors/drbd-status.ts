@@ -12,11 +12,11 @@ export interface DrbdStatus
   readonly readKib: number;
   /** Set while the connected peer has an image that is up to date. */
   readonly isPeerGood?: true;
-  /** Set while it has one that is not whole. */
+  /** Set while the connected peer's image is inconsistent. */
   readonly isPeerPartial?: true;
   /** Set while the ends tell each other which blocks they have changed. */
   readonly isExchanging?: true;
-  /** Set while the image is attached, and counts as failed all the same, because a flush has failed. */
+  /** Set if a flush has failed. The image is still attached, but counts as failed. */
   readonly hasLostFlush?: true;
 }
 

@@ -1,4 +1,8 @@
-/** What the engines of mirrors have in common: a directory per mirror in the pool, a stamp in it, and their tools. */
+/**
+ * What the two engines of mirrors, DRBD and Ceph, have in common: a directory per mirror in the pool, a stamp in it,
+ * and a way to run their tools. The stamp, `mirror.json`, records the epoch for which this host opened the mirror, and
+ * whether it has its first content.
+ */
 import { basename, join } from 'node:path';
 import { mirrorNameSchema } from '@n3x/core/model/mirror/mirror';
 import type { MirrorAction, ObservedMirror } from '@n3x/core/ports/mirrors';
@@ -55,7 +59,10 @@ export async function deviceBytes(device: string): Promise<number | undefined> {
 
 const TOOL_TIMEOUT_MS = 120_000;
 
-/** Runs a tool and returns its output. Rejects with `DriverFailure` `MirrorFailed` or `DiskFull`, which blames `name`. */
+/**
+ * Runs a tool and returns its output. Rejects with `DriverFailure` `MirrorFailed` or `DiskFull`, whose message calls
+ * the tool `name`.
+ */
 export async function tool(
   exec: Exec,
   argv: readonly [string, ...string[]],
@@ -74,7 +81,7 @@ export async function tool(
   // After the reason, drbdadm repeats the command that failed.
   const reasons = all.filter((line) => !line.startsWith("Command '"));
   const lines = reasons.length > 0 ? reasons : all;
-  const said = timedOut ? `no answer within ${timeoutMs / 1000} s` : lines.slice(-2).join(' | ');
+  const detail = timedOut ? `no answer within ${timeoutMs / 1000} s` : lines.slice(-2).join(' | ');
   const reason = stderr.includes('No space left on device') ? 'DiskFull' : 'MirrorFailed';
-  throw new DriverFailure(reason, `${name} failed: ${said}`, true);
+  throw new DriverFailure(reason, `${name} failed: ${detail}`, true);
 }

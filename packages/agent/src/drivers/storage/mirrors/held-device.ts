@@ -1,13 +1,13 @@
 /**
- * The open device of a mirror, for whoever copies from it or into it. Other programs move the data: a frozen DRBD device
- * blocks its readers and writers beyond SIGKILL, and only n3xd can thaw it.
+ * Holds the device of a mirror open while data is copied from it or into it. Other programs move the data, never n3xd
+ * itself: a frozen DRBD device blocks its readers and writers beyond SIGKILL, and only n3xd can thaw it.
  */
 import { type FileHandle, open, separateDisk } from '../../../base/disk.ts';
 import { type Exec, toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { type FoundMirror, tool } from './engine.ts';
 
-/** Maximum number of bytes that one program moves. Between two of them, the work checks its room. */
+/** Maximum number of bytes that one program moves. The caller can check the free space between two steps. */
 export const STEP_BYTES = 1024 ** 3;
 const STEP_TIMEOUT_MS = 3_600_000;
 /** The exit code of flock when a program of an earlier n3xd still has the lock. */
@@ -51,7 +51,10 @@ export class HeldDevice implements AsyncDisposable {
     this.#file = file;
   }
 
-  /** Rejects with `VolumeMissing` unless the mirror is open, and with `epoch` for that one. */
+  /**
+   * Opens the mirror's device. Rejects with `VolumeMissing` unless the mirror is open on this host, and for `epoch` if
+   * that is given.
+   */
   static async hold(place: DevicePlace, epoch?: number): Promise<HeldDevice> {
     const found = await place.find();
     if (found?.device === undefined || found.epoch !== (epoch ?? found.epoch)) throw notOpen(place.name);
@@ -86,7 +89,7 @@ export class HeldDevice implements AsyncDisposable {
       await this.#write(['fallocate', '--zero-range', `--offset=${offset}`, `--length=${length}`, this.path], signal);
   }
 
-  /** Writes an image, apart from its zeros. */
+  /** Writes an image to the device, and skips its zeros. */
   async take({ path, bytes }: RawImage): Promise<void> {
     for (const step of steps(bytes)) await this.#write(dd(path, this.path, step, ''));
   }
@@ -99,7 +102,7 @@ export class HeldDevice implements AsyncDisposable {
   ): Promise<void> {
     for (const step of steps(bytes)) {
       await before(step.length);
-      // The cache of this host may have older data than another host has written.
+      // Read with direct I/O, because this host's cache may predate the writes of another host.
       await this.#run(dd(this.path, path, step, ',direct'), signal);
     }
     await this.check();
@@ -109,7 +112,10 @@ export class HeldDevice implements AsyncDisposable {
     await this.#file.close();
   }
 
-  /** A program of an earlier n3xd may still write. It must not come after the writes of this attempt. */
+  /**
+   * Runs a writing program under a lock. A program of an earlier n3xd may still be running, and its writes must not
+   * land after those of this attempt.
+   */
   #write(argv: readonly string[], signal?: AbortSignal): Promise<void> {
     return this.#run(['flock', '--nonblock', `--conflict-exit-code=${LOCKED}`, this.#place.directory, ...argv], signal);
   }
@@ -119,8 +125,8 @@ export class HeldDevice implements AsyncDisposable {
     const result = await exec(argv, { env: toolEnvironment(), timeoutMs: STEP_TIMEOUT_MS, ...(signal && { signal }) });
     if (signal?.aborted) throw new DriverFailure('Cancelled', 'the copy was cancelled', true);
     if (result.code === 0) return;
-    const said = result.timedOut ? 'it has not answered for an hour' : (result.spawnError ?? result.stderr.trim());
-    const why = result.code === LOCKED ? 'an earlier attempt still writes to it' : said.split('\n')[0];
+    const detail = result.timedOut ? 'it has not answered for an hour' : (result.spawnError ?? result.stderr.trim());
+    const why = result.code === LOCKED ? 'an earlier attempt still writes to it' : detail.split('\n')[0];
     const reason = result.stderr.includes('No space left on device') ? 'DiskFull' : 'MirrorFailed';
     throw new DriverFailure(reason, `the data of the mirror ${name} cannot be copied: ${why}`, true);
   }

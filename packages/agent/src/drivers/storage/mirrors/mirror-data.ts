@@ -1,4 +1,4 @@
-/** The data on the mirrors of a host: their first content, and their devices for snapshots. */
+/** Gives the mirrors of a host their first content, and opens their devices for snapshots. */
 import { join } from 'node:path';
 import type { MirrorAction, MirrorSource, OpenMirror } from '@n3x/core/ports/mirrors';
 import type { Exec } from '../../../base/exec.ts';
@@ -42,7 +42,10 @@ export class MirrorData {
     });
   }
 
-  /** Lets `write` put data into a device that reads as zeros. It gets none if the mirror has its content already. */
+  /**
+   * Lets `write` put data into a device that reads as zeros. `write` gets undefined if the mirror has its content
+   * already.
+   */
   restore(
     pool: string,
     name: string,
@@ -55,7 +58,10 @@ export class MirrorData {
     });
   }
 
-  /** The stamp comes last. Without it, the device may have any part of an earlier attempt. */
+  /**
+   * Gives a mirror its first content, unless it has that. The stamp `isFormatted` is written last. Without it, the
+   * device may have any part of an earlier attempt.
+   */
   async #fill(
     place: DevicePlace,
     epoch: number | undefined,

@@ -1,4 +1,7 @@
-/** The mirror driver of a host. It performs the loop's actions with the engine of each pool, and reports what it finds. */
+/**
+ * The mirror driver of a host. It performs the mirror reconciler's actions with the engine of each pool, and reports
+ * what it finds.
+ */
 
 import type { DriverOutcome } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
@@ -14,7 +17,10 @@ import { MirrorData, type MirrorDataOptions } from './mirror-data.ts';
 import { PeerPorts } from './peer-ports.ts';
 import { RbdEngine } from './rbd-engine.ts';
 
-/** Time in ms between two polls, and its limit. A guest whose mirror has lost its peer waits for the next one. */
+/**
+ * The shortest and the longest time in ms between two polls. A guest whose mirror has lost its peer waits for the next
+ * poll.
+ */
 const POLL_MS = 1_000;
 const POLL_MAX_MS = 10_000;
 
@@ -143,14 +149,14 @@ async function observed(pool: string, { device, ...found }: FoundMirror): Promis
   return { ...found, pool, ...(bytes !== undefined && { sizeMib: Math.floor(bytes / MIB) }) };
 }
 
-/** An old observation must not vouch for a later comparison. */
+/** Removes `hasCompared` from an outdated observation, so that it cannot confirm a later comparison. */
 function withoutComparison(mirror: ObservedMirror): ObservedMirror {
   if (mirror.drbd === undefined) return mirror;
   const { hasCompared: _, ...drbd } = mirror.drbd;
   return { ...mirror, drbd };
 }
 
-/** Null while the host has no address there. The reconciler reports that. */
+/** Returns this host's address on the storage network, or null while it has none. The reconciler reports that. */
 function addressOf(storage: () => { readonly ip: string }): string | null {
   try {
     return storage().ip;

@@ -1,4 +1,7 @@
-/** A mirrored pool as the other drivers see it: it has a size, and takes only snapshots from them. */
+/**
+ * A mirrored pool as the other drivers see it: it reports its size and stores their snapshots, but refuses to create
+ * plain volumes.
+ */
 import type { PoolAbilities } from '@n3x/core/model/volume/pool';
 import type { Exec } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
@@ -8,7 +11,7 @@ import type { PoolDriver } from '../pools/pool-driver.ts';
 import { holeBytes } from './drbd-image.ts';
 import { cephRoom } from './rbd-engine.ts';
 
-/** The keys of a mirrored pool. */
+/** The configuration of a mirrored pool. */
 export type MirrorKeys = Extract<PoolKeys, { type: 'drbd' | 'rbd' }>;
 
 const NOTE = 'its volumes are mirrored, so snapshots are full copies in its directory';
@@ -28,7 +31,7 @@ class MirrorDirectory extends DirectoryPool {
   }
 }
 
-/** Volumes from before the pool was mirrored are plain files, and keep working. */
+/** The driver of a mirrored pool. Volumes from before the pool was mirrored are plain files, and keep working. */
 export class MirrorPool extends MirrorDirectory {
   readonly snapshots: PoolDriver;
   readonly #keys: MirrorKeys;

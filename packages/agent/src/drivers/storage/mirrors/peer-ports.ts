@@ -24,12 +24,12 @@ export function peerTable(setups: readonly Pick<DrbdSetup, 'port' | 'peerAddress
   return `${[`table ${TABLE}`, `delete table ${TABLE}`, ...(rules.length === 0 ? [] : table)].join('\n')}\n`;
 }
 
-/** The table of one host. A host without nftables goes without. */
+/** Keeps the table of one host up to date. On a host without nftables, it only logs a warning. */
 export class PeerPorts {
   readonly #exec: Exec;
   readonly #journal: JournalPort;
   #text = peerTable([]);
-  /** Infinity while `nft` runs. */
+  /** The earliest time to write an unchanged table again. Infinity while `nft` runs. */
   #againMs = 0;
   #hasFailed = false;
 

@@ -1,6 +1,7 @@
 /**
- * Images in an existing Ceph cluster, driven through `rbd` and `ceph` and mapped by the kernel. The pool's directory
- * only has the stamps of the images that this host has mapped.
+ * The mirror engine for images in an existing Ceph cluster, driven through `rbd` and `ceph` and mapped by the kernel.
+ * The pool's directory only has the stamps (engine.ts) of the images that this host has mapped. To "shut out" a client
+ * is to put it on Ceph's blocklist, so that it can no longer write.
  */
 
 import { join } from 'node:path';
@@ -143,7 +144,10 @@ export class RbdEngine implements Engine {
     }
   }
 
-  /** `rbd resize` refuses the present size. It tells the kernel last, so an attempt that was ended may not have done that. */
+  /**
+   * Grows an image, and refreshes its mappings. `rbd resize` refuses the present size. It notifies the kernel last, so
+   * an interrupted attempt may not have done that.
+   */
   async #grow({ name, sizeMib }: MirrorRef): Promise<void> {
     const { size } = infoSchema.parse(JSON.parse(await this.#rbd('info', '--format', 'json', this.#spec(name))));
     if (size < sizeMib * MIB) await this.#rbd('resize', '--no-progress', '--size', `${sizeMib}M`, this.#spec(name));
@@ -151,7 +155,10 @@ export class RbdEngine implements Engine {
       await writeFile(join(this.#devices, device.slice(DEVICE_PREFIX.length), 'refresh'), '1');
   }
 
-  /** The programs of an earlier n3xd outlive it. A second mapping could take the place of the guest's client in the log. */
+  /**
+   * Rejects while an `rbd device map` of an earlier n3xd still runs. Its mapping could replace the guest's client in
+   * the log.
+   */
   async #refuseEarlierAttempt(name: string): Promise<void> {
     const { exec, path } = this.#options;
     if (!(await mirrorsIn(path)).includes(name)) return;
@@ -167,7 +174,10 @@ export class RbdEngine implements Engine {
     await tool(exec, ['ceph', ...credentials(access), 'osd', 'blocklist', 'add', client, String(SHUT_OUT_SECONDS)]);
   }
 
-  /** Mapping comes last, so a mapped image with this epoch proves that everything before was done. */
+  /**
+   * Shuts out the former clients, and maps the image for this epoch. Mapping comes last, so a mapped image with this
+   * epoch proves that all earlier steps are done.
+   */
   async #open({ mirror, epoch, isNew, formerClients = [] }: Extract<MirrorAction, { type: 'open' }>): Promise<void> {
     const { exec, path } = this.#options;
     const { name, sizeMib } = mirror;

@@ -13,7 +13,7 @@ import {
   NEEDS_GRANULARITY,
   ownJobs,
   removeMirrors,
-  SUCCESSOR,
+  SUCCESSOR_PREFIX,
   type Successor,
   startMirrors,
 } from '../../guests/disk-mirrors.ts';
@@ -26,17 +26,20 @@ import { COPY_FILE } from '../copy/copy-store.ts';
 import { dropCached } from '../copy/image-file.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
-import { isOfMachine } from '../snapshots/view-choice.ts';
+import { isFirmwareVolume } from '../snapshots/view-choice.ts';
 import { processMark } from '../snapshots/volume-view.ts';
 import type { CopyOrder, PoolCopy } from './pool-copy.ts';
 
-/** In the directory of a copy, from just before its switch until that is settled. */
+/** The record of a switch. It is in the directory of a copy from just before the switch until that is settled. */
 const SWITCH_FILE = 'switch.json';
-/** Time in ms between two polls of the job: a part of its time so far, within these limits. */
+/** The interval between two polls of the job: the fraction `part` of its time so far, within these limits in ms. */
 const POLL = { shortestMs: 10, longestMs: 1_000, part: 1 / 50 };
-/** The copy counts as in step with this many bytes left. The guest's pause includes them. */
+/** The copy counts as caught up with this many bytes left. They are copied during the guest's pause. */
 const BACKLOG_BYTES = 8 * 1_048_576;
-/** Time in ms without a new low of the backlog, after which a job that does not hold up the guest's writes is stuck. */
+/**
+ * A job that does not slow down the guest's writes counts as stuck if its backlog reaches no new minimum for this many
+ * ms.
+ */
 const STUCK_MS = 60_000;
 
 const recordSchema = z.object({
@@ -53,6 +56,7 @@ const recordSchema = z.object({
 });
 type SwitchRecord = z.infer<typeof recordSchema>;
 
+/** Cleans up after a switch. If the copy has become the volume, it also points the runner's link at that. */
 async function tidy({ link, copy, volume }: SwitchRecord): Promise<void> {
   if (!(await exists(volume))) return await rm(join(copy, SWITCH_FILE), { force: true });
   await replaceLink(link, join(volume, IMAGE_FILE));
@@ -60,12 +64,13 @@ async function tidy({ link, copy, volume }: SwitchRecord): Promise<void> {
 }
 
 /**
- * Finishes an interrupted switch to the image in a directory, which may get its new name by that. Until this has resolved, a guest
- * may be on that image, so nothing may delete it.
+ * Finishes an interrupted switch to the image in a directory, which may rename the directory. Until this has resolved,
+ * a guest may be using that image, so nothing may delete it.
  */
 export async function settleSwitch(directory: string): Promise<void> {
   const record = await readJsonFile(join(directory, SWITCH_FILE), recordSchema);
-  // A guest that has ended has never run on an image that still has the name of a copy.
+  // If the guest has ended, there is nothing to finish: it never ran on an image whose directory still has the name of
+  // a copy.
   if (record === undefined || (await processMark(record.pid)) !== record.process) return;
   await withControl({ name: record.vm, pid: record.pid, hypervisor: 'qemu' }, async (control) => {
     const resumes = record.resumes || (await control.runState()) === 'running';
@@ -74,7 +79,7 @@ export async function settleSwitch(directory: string): Promise<void> {
   await tidy(record);
 }
 
-/** One such copy. Its caller removes the job in any case. */
+/** The live copy of one volume into another pool. The caller must remove its mirror job, after success or failure. */
 export class LivePoolCopy {
   readonly #copy: PoolCopy;
   readonly #guest: RunningGuest;
@@ -85,7 +90,7 @@ export class LivePoolCopy {
     this.#copy = copy;
     this.#guest = guest;
     this.#order = order;
-    this.#node = `${SUCCESSOR}${order.move}`;
+    this.#node = `${SUCCESSOR_PREFIX}${order.move}`;
   }
 
   /** Resolves once the copy has all data, and follows the guest's writes. */
@@ -95,8 +100,8 @@ export class LivePoolCopy {
     // QEMU reads all of a device, and zeroes every hole. LVM and ZFS store those zeros.
     const hasDevice = ![source, target].every(({ driver }) => driver instanceof DirectoryPool);
     const { qemu } = await withControl(guest, (control) => control.execute('query-version'));
-    const way = hasDevice ? 'prefilled' : qemu.major === NEEDS_GRANULARITY ? 'background' : 'active';
-    const isDisk = !isOfMachine(source.stamp);
+    const copyMode = hasDevice ? 'prefilled' : qemu.major === NEEDS_GRANULARITY ? 'background' : 'active';
+    const isDisk = !isFirmwareVolume(source.stamp);
     const shown = await withControl(guest, (control) => findDisk(control, guest, source.image));
     if (isDisk && shown !== undefined && shown.bytes < source.bytes)
       await announceSize(guest, source.image, source.bytes);
@@ -116,14 +121,14 @@ export class LivePoolCopy {
       startMirrors(guest, [
         { name: source.stamp.name, image: source.image, offer, successor: { ...successor, way: how } },
       ]);
-    await start(way);
-    if (way === 'prefilled') {
+    await start(copyMode);
+    if (copyMode === 'prefilled') {
       if (!(source.driver instanceof DirectoryPool)) await dropCached(source.image);
       await this.#copy.fill(signal, () => withControl(guest, async () => undefined));
       await withControl(guest, mirrorWrites);
     }
-    if (!(await this.#catchUp(signal, way !== 'active'))) {
-      if (way === 'prefilled')
+    if (!(await this.#catchUp(signal, copyMode !== 'active'))) {
+      if (copyMode === 'prefilled')
         throw new DriverFailure('HostError', 'the copy does not catch up: try when the guest writes less', false);
       await removeMirrors(guest);
       await start('fine');
@@ -132,7 +137,7 @@ export class LivePoolCopy {
     await file.datasync();
   }
 
-  /** Rejects if the job has failed, or the pool has lost its reserve. */
+  /** Returns the progress of the job. Rejects if the job has failed, or the pool is down to its reserve. */
   async inspect(): Promise<{ readonly isReady: boolean; readonly leftBytes: number }> {
     const { isReady, jobs } = await withControl(this.#guest, async (control) => ({
       isReady: await areReady(control, 1),
@@ -143,7 +148,7 @@ export class LivePoolCopy {
     return { isReady, leftBytes: len - offset };
   }
 
-  /** False if the job is stuck. */
+  /** Waits until the copy has caught up. Returns false if the job is stuck. */
   async #catchUp(signal: AbortSignal, mayFallBehind: boolean): Promise<boolean> {
     const beganMs = performance.now();
     let best = { leftBytes: Number.POSITIVE_INFINITY, atMs: beganMs };
@@ -159,13 +164,16 @@ export class LivePoolCopy {
     }
   }
 
-  /** Lets the guest go on with the stamped copy, and points `link` at that. After a rejection, call {@link settleSwitch}. */
+  /**
+   * Switches the guest to the copy, which must have its `stamp.json`, and points `link` at it. After a rejection, call
+   * {@link settleSwitch}.
+   */
   async switch(link: string): Promise<void> {
     const { name: vm, pid } = this.#guest;
     const { target, destination: volume, image } = this.#copy;
     const process = (await processMark(pid)) ?? '';
     const names = { vm, pid, process, link, node: this.#node, copy: target.directory, volume };
-    // The pause would wait for the host's cache.
+    // Flush both images first, or the guest's pause would include writing the host's cache.
     for (const path of [image, this.#copy.source.image]) {
       await using file = await open(path, 'r');
       await file.datasync();

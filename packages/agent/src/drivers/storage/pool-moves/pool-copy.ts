@@ -7,7 +7,7 @@ import { DriverFailure } from '../../../base/failure.ts';
 import { exists } from '../../../base/files.ts';
 import { pause } from '../../../base/waiting.ts';
 import { CHUNK_BYTES } from '../copy/copy-frames.ts';
-import { needRoom } from '../copy/copy-link.ts';
+import { requirePoolSpace } from '../copy/copy-link.ts';
 import { COPY_FILE, type CopyImage } from '../copy/copy-store.ts';
 import { copyData } from '../images/image-data.ts';
 import { bytesToFill, IMAGE_FILE } from '../pools/pool-driver.ts';
@@ -16,7 +16,7 @@ import { writeStamp } from '../volumes/stamp.ts';
 import type { FoundVolume, VolumeStore } from '../volumes/volume-store.ts';
 
 const MIB = 1_048_576;
-/** Time in ms between two checks of the room, and two records of the progress. */
+/** Time in ms between two checks of the free space, and between two records of the progress. */
 const CHECK_MS = 1_000;
 
 /** The order for such a copy. */
@@ -36,7 +36,7 @@ function reserveOf(store: VolumeStore, pool: string): number {
 export class PoolCopy {
   readonly source: FoundVolume;
   readonly target: CopyImage;
-  /** The name that its directory gets. */
+  /** The path that the copy's directory gets when it becomes the volume. */
   readonly destination: string;
   readonly #store: VolumeStore;
   readonly #order: CopyOrder;
@@ -62,7 +62,13 @@ export class PoolCopy {
     if (target === undefined)
       throw new DriverFailure('VolumeUnstamped', `${destination} has another image of the volume: move it away`, true);
     const { driver, directory } = target;
-    needRoom(`volume ${volume.name}`, pool, await bytesToFill(driver), source.usedBytes, reserveOf(store, pool));
+    requirePoolSpace(
+      `volume ${volume.name}`,
+      pool,
+      await bytesToFill(driver),
+      source.usedBytes,
+      reserveOf(store, pool),
+    );
     // swtpm cuts its file down to what it uses.
     const imageBytes = Math.max(source.bytes, source.stamp.sizeMib * MIB);
     await target.claim({ ...source.stamp, imageBytes });
@@ -110,13 +116,15 @@ export class PoolCopy {
     for (const result of results) if (result.status === 'rejected') throw result.reason;
   }
 
-  /** Gives the copy its stamp, which counts only under the name {@link destination}. */
+  /**
+   * Gives the copy the volume's `stamp.json`. That only counts once the directory is renamed to {@link destination}.
+   */
   async stamp(): Promise<void> {
     const { stamp } = await findSource(this.#store, this.#order);
     await writeStamp(this.target.directory, { ...stamp, move: this.#order.move });
   }
 
-  /** Makes the stamped copy of a volume that nobody writes to the volume. */
+  /** Turns the stamped copy into the volume, by renaming it. Only for a volume that nobody writes to. */
   async rename(): Promise<void> {
     await rename(this.target.directory, this.destination);
     await syncDirectory(dirname(this.destination));
@@ -124,7 +132,10 @@ export class PoolCopy {
   }
 }
 
-/** The failure of a copy for which its pool has no more room. Another attempt would fill the pool again. */
+/**
+ * The failure of a copy that has filled its pool. It is not retriable, because another attempt would fill the pool
+ * again.
+ */
 export function becameFull(pool: string): DriverFailure {
   return new DriverFailure('DiskFull', `the pool ${pool} became full during the copy: free some space there`, false);
 }

@@ -1,6 +1,7 @@
 /**
- * Performs `copyToPool` and `switch`. Both are parts of one piece of work, which waits in between, and is lost with the daemon.
- * docs/internals/decisions/pool-moves.md describes the steps.
+ * Moves volumes between the pools of a host, with the actions `copyToPool` and `switch`. Both belong to one in-memory
+ * session, which copies the volume and then waits for permission to switch to the copy. A restart of the daemon loses
+ * the session. docs/internals/decisions/pool-moves.md describes the steps.
  */
 import { describeError } from '@n3x/core/base/errors';
 import type { HostVolume } from '@n3x/core/model/volume/volume';
@@ -24,7 +25,7 @@ export interface MoverParts {
   guests(): Guests | undefined;
   /** The path of the link by which a VM's runner finds a volume. */
   linkOf(vm: string, volume: HostVolume): Promise<string>;
-  /** Called when a copy has appeared or gone outside of an action's end. */
+  /** Called when a copy has appeared or disappeared at a time other than the end of an action. */
   onChange(): void;
 }
 
@@ -32,7 +33,7 @@ export interface MoverParts {
 class Session {
   readonly order: CopyOrder;
   readonly abort = new AbortController();
-  /** Aborted once it may switch. */
+  /** Signals permission to switch to the copy: the `switch` action aborts it. */
   readonly leave = new AbortController();
   readonly ready = Promise.withResolvers<void>();
   isReady = false;
@@ -42,7 +43,10 @@ class Session {
     this.order = order;
   }
 
-  /** Reports the copy as ready, and resolves when it may switch. `watch` may end the wait by a rejection. */
+  /**
+   * Reports the copy as ready, and resolves when the switch is permitted. Calls `watch` regularly meanwhile, and
+   * rejects if it does.
+   */
   async waitForLeave(watch?: () => Promise<unknown>): Promise<void> {
     const either = AbortSignal.any([this.abort.signal, this.leave.signal]);
     this.abort.signal.throwIfAborted();
@@ -63,7 +67,10 @@ export class PoolMover {
     this.#parts = parts;
   }
 
-  /** Performs `copyToPool`. Rejects with a `DriverFailure`, and then leaves no copy unless its pool has failed. */
+  /**
+   * Performs `copyToPool`, and resolves once the copy is ready for the switch. Rejects with a `DriverFailure`, and then
+   * leaves no copy unless its pool has failed.
+   */
   copy(order: CopyOrder): Promise<void> {
     const { uid } = order.volume;
     const earlier = this.#end(uid);
@@ -93,13 +100,16 @@ export class PoolMover {
     await this.#remove(volume);
   }
 
-  /** Call this before a VM starts with a volume. A copy without a guest would miss its writes. */
+  /**
+   * Call this before a VM starts with the volume. Aborts a copy that began without a running guest, because it would
+   * miss the guest's writes.
+   */
   starts(uid: string): void {
     const session = this.#sessions.get(uid);
     if (session?.order.guest === undefined) session?.abort.abort();
   }
 
-  /** Finishes the switches that an earlier n3xd has begun. Rejects if one is left. */
+  /** Finishes the switches that an earlier n3xd has begun. Rejects if any of them cannot be finished. */
   async settle(): Promise<void> {
     const results = await Promise.allSettled((await this.#parts.store.imageDirectories()).map(settleSwitch));
     for (const result of results) if (result.status === 'rejected') throw result.reason;
@@ -110,10 +120,11 @@ export class PoolMover {
     for (const { abort, leave } of this.#sessions.values()) if (!leave.signal.aborted) abort.abort();
   }
 
+  /** Aborts the volume's session, if it has one, and waits until it has ended. */
   async #end(uid: string): Promise<void> {
     const session = this.#sessions.get(uid);
     session?.abort.abort();
-    // Its own action reports a failure.
+    // The action that waits for the session reports its failure.
     await session?.ended.catch(() => undefined);
   }
 
@@ -125,13 +136,13 @@ export class PoolMover {
 
   async #run(session: Session): Promise<void> {
     const { volume, pool, guest } = session.order;
-    const there = { uid: volume.uid, pool };
+    const target = { uid: volume.uid, pool };
     try {
-      await this.#remove(there);
-      await (guest === undefined ? this.#ofStopped(session) : this.#ofRunning(session, guest.name));
+      await this.#remove(target);
+      await (guest === undefined ? this.#moveStopped(session) : this.#moveRunning(session, guest.name));
     } catch (error) {
-      // What stays is observed, and discarded later.
-      await this.#remove(there).catch(() => undefined);
+      // If the removal fails, the host observes the leftover copy and discards it later.
+      await this.#remove(target).catch(() => undefined);
       if (session.abort.signal.aborted) throw new DriverFailure('Cancelled', 'the copy was interrupted', true);
       if (isFull(error)) throw becameFull(pool);
       if (!(error instanceof DriverFailure))
@@ -147,7 +158,7 @@ export class PoolMover {
     return copy;
   }
 
-  async #ofStopped(session: Session): Promise<void> {
+  async #moveStopped(session: Session): Promise<void> {
     const copy = await this.#create(session);
     await copy.fill(session.abort.signal);
     await session.waitForLeave();
@@ -155,7 +166,7 @@ export class PoolMover {
     await copy.rename();
   }
 
-  async #ofRunning(session: Session, name: string): Promise<void> {
+  async #moveRunning(session: Session, name: string): Promise<void> {
     const { copies, guests, linkOf } = this.#parts;
     const guest = await guests()?.hold(name, async (running) => running);
     if (guest === undefined) throw new DriverFailure('HostError', `${name} has just ended`, true);

@@ -1,16 +1,20 @@
-/** What the kernel knows of the disks of a btrfs. It has them in /sys, so n3xd needs no tools for that. */
+/** Reads the health of a btrfs file system's disks from /sys, so that n3xd needs no btrfs tools. */
 import { basename, join } from 'node:path';
 import { realpath } from '../../../base/disk.ts';
 import { exists, namesIn, readIfThere, unlessMissing } from '../../../base/files.ts';
 import type { Mount } from '../../../base/mounts.ts';
 
+/** Returns the sysfs directory, below `root`, of the btrfs that includes the device `source`. */
 async function directoryOf(root: string, source: string): Promise<string | undefined> {
   const device = basename((await unlessMissing(realpath(source))) ?? source);
   for (const id of await namesIn(root)) if (await exists(join(root, id, 'devices', device))) return join(root, id);
   return undefined;
 }
 
-/** A RAID that was mounted without a disk stores new data only once, and keeps it so after the repair. */
+/**
+ * Returns a warning if a RAID holds data with only one copy. A RAID that was mounted without a disk stores new data
+ * only once, and a repair does not convert that data.
+ */
 async function unmirroredText(directory: string, point: string): Promise<string | undefined> {
   const profiles = await namesIn(join(directory, 'allocation/data'));
   const raid = profiles.find((name) => /^raid[156]/.test(name));
@@ -19,7 +23,7 @@ async function unmirroredText(directory: string, point: string): Promise<string 
   return `btrfs has only one copy of some data: run \`btrfs balance start -dconvert=${raid},soft -mconvert=${raid},soft ${point}\``;
 }
 
-/** Why a mounted btrfs is degraded; undefined when it is sound. Its counters of errors survive reboots. */
+/** Returns why a mounted btrfs is degraded, or undefined when it is healthy. Its error counters survive reboots. */
 export async function btrfsDegradation({ source, point }: Mount, root = '/sys/fs/btrfs'): Promise<string | undefined> {
   const directory = await directoryOf(root, source);
   if (directory === undefined) return undefined;

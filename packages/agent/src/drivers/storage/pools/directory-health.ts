@@ -1,4 +1,4 @@
-/** The state of the disks below a directory, where its file system knows them. */
+/** Reports the health of the disks under a directory pool. Only btrfs and ZFS provide that. */
 import type { PoolHealth } from '@n3x/core/model/volume/pool';
 import type { Exec } from '../../../base/exec.ts';
 import { mountOf } from '../../../base/mounts.ts';

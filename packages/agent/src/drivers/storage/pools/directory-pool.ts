@@ -30,7 +30,7 @@ interface Backend {
   readonly name: string;
   /** Whether its extent lists name all data. */
   readonly hasExtents?: true;
-  /** Time that a reflink takes for each extent. Present if a reflink is one moment even while the file is written. */
+  /** Time that a reflink takes for each extent. Present only if a reflink is atomic even while the file is written. */
   readonly msPerExtent?: number;
 }
 
@@ -55,7 +55,7 @@ export function fileSystemName(type: number): string {
 export class DirectoryPool implements PoolDriver {
   readonly #path: string;
   readonly #exec: Exec;
-  /** The result of the trial clone, by device: a disk may be mounted later. */
+  /** The cached result of the trial reflink. It is tied to the device, because a disk may be mounted later. */
   #tried: { readonly device: number; readonly clones: boolean } | undefined;
 
   constructor(path: string, exec: Exec) {
@@ -66,7 +66,7 @@ export class DirectoryPool implements PoolDriver {
   async abilities(): Promise<PoolAbilities> {
     try {
       const { name: backend, msPerExtent } = await this.#backend();
-      if (await this.#clones()) {
+      if (await this.#hasReflinks()) {
         const found = await this.#exec(['filefrag', '-V'], { env: toolEnvironment(), timeoutMs: 30_000 });
         if (found.spawnError === undefined) return { backend, snapshots: 'instant', changes: true };
         const note = 'filefrag is not in the PATH of n3xd, so copies read whole images: install e2fsprogs';
@@ -104,13 +104,13 @@ export class DirectoryPool implements PoolDriver {
   snapshot(pairs: readonly ImagePair[]): Promise<void> {
     return this.#writing(async () => {
       for (const pair of pairs) await this.#duplicate(pair);
-      for (const { to } of pairs) await settle(to, SEALED_MODE);
+      for (const { to } of pairs) await chmodAndSync(to, SEALED_MODE);
     });
   }
 
   async snapshotMs(directory: string): Promise<number> {
     const { msPerExtent } = await this.#backend();
-    if (msPerExtent === undefined || !(await this.#clones())) {
+    if (msPerExtent === undefined || !(await this.#hasReflinks())) {
       return Math.ceil(((await this.size(directory))?.usedBytes ?? 0) / COPY_BYTES_PER_MS);
     }
     return Math.ceil(((await countExtents(this.#exec, imageIn(directory))) ?? 0) * msPerExtent);
@@ -119,12 +119,12 @@ export class DirectoryPool implements PoolDriver {
   clone(pair: ImagePair): Promise<void> {
     return this.#writing(async () => {
       await this.#duplicate(pair);
-      await settle(pair.to, CLOSED_MODE);
+      await chmodAndSync(pair.to, CLOSED_MODE);
     });
   }
 
   seal(directory: string): Promise<void> {
-    return this.#writing(() => settle(directory, SEALED_MODE));
+    return this.#writing(() => chmodAndSync(directory, SEALED_MODE));
   }
 
   open(directory: string): Promise<string> {
@@ -155,14 +155,14 @@ export class DirectoryPool implements PoolDriver {
   }
 
   async changes(base: string, directory: string): Promise<readonly ByteRange[] | undefined> {
-    if (!(await this.#clones())) return undefined;
+    if (!(await this.#hasReflinks())) return undefined;
     const old = await stat(imageIn(base));
     const now = await stat(imageIn(directory));
-    // Places on two file systems have nothing to do with each other.
+    // Block addresses on two file systems cannot be compared.
     if (old.dev !== now.dev) return undefined;
     const before = await listExtents(this.#exec, imageIn(base));
     const after = before && (await listExtents(this.#exec, imageIn(directory)));
-    // A balance may have moved the base in between, and given its old place to other data.
+    // List the base again. A btrfs balance may have moved it meanwhile, and given its old blocks to other data.
     const again = after && (await listExtents(this.#exec, imageIn(base)));
     if (before === undefined || after === undefined || again === undefined) return undefined;
     const differing = [...differingRanges(before, after), ...differingRanges(again, after)];
@@ -177,7 +177,7 @@ export class DirectoryPool implements PoolDriver {
   }
 
   /** Whether snapshots are reflinks. XFS can be made without them, so only a trial tells. */
-  async #clones(): Promise<boolean> {
+  async #hasReflinks(): Promise<boolean> {
     if ((await this.#backend()).msPerExtent === undefined) return false;
     const { dev: device } = await stat(this.#path);
     if (this.#tried?.device === device) return this.#tried.clones;
@@ -202,7 +202,7 @@ export class DirectoryPool implements PoolDriver {
     const target = imageIn(to);
     await rm(target, { force: true });
     if (isApart === true) return await copySmall(source, target);
-    if (!(await this.#clones())) return await this.#copy(source, target);
+    if (!(await this.#hasReflinks())) return await this.#copy(source, target);
     // btrfs clones only between files that agree on NOCOW. Images of older builds lack the flag.
     const flags: ('+C' | '-C')[] = (await this.#backend()).name === 'btrfs' ? ['+C', '-C'] : [];
     for (;;) {
@@ -237,7 +237,7 @@ export class DirectoryPool implements PoolDriver {
     throw new DriverFailure('HostError', `chattr ${flag} failed on ${directory}: ${why}`, true);
   }
 
-  /** Turns the errors of the file system into failures. */
+  /** Runs `work`, and converts errors of the file system to `DriverFailure`s. */
   async #writing(work: () => Promise<void>): Promise<void> {
     try {
       await work();
@@ -257,7 +257,9 @@ function imageIn(directory: string): string {
   return join(directory, IMAGE_FILE);
 }
 
-/** `copyFile` would share blocks where it can. The zeros at the end become a hole. */
+/**
+ * Copies a small file through memory, because `copyFile` would share blocks where it can. Trailing zeros become a hole.
+ */
 async function copySmall(source: string, target: string): Promise<void> {
   const data = await readFile(source);
   const zeros = Buffer.alloc(4096);
@@ -269,7 +271,7 @@ async function copySmall(source: string, target: string): Promise<void> {
 }
 
 /** Sets the mode of an image, and makes the image and its name durable. */
-async function settle(directory: string, mode: number): Promise<void> {
+async function chmodAndSync(directory: string, mode: number): Promise<void> {
   await using file = await open(imageIn(directory), 'r');
   await file.chmod(mode);
   await file.sync();

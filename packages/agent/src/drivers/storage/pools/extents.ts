@@ -1,4 +1,7 @@
-/** Where the blocks of a file are on its disk, from filefrag(8). That shows holes and shared blocks without reading data. */
+/**
+ * Lists a file's extents (the disk addresses of its blocks) with filefrag(8). They show holes and shared blocks without
+ * reading data.
+ */
 import { type Exec, toolEnvironment } from '../../../base/exec.ts';
 import type { ByteRange } from './pool-driver.ts';
 
@@ -9,12 +12,15 @@ const LIST_TIMEOUT_MS = 600_000;
 /** A line of `filefrag -v -b1`: number, first and last byte, the same on the disk, length, expected place, flags. */
 const LINE = /^\s*\d+:\s*(\d+)\.\.\s*(\d+):\s*(\d+)\.\.\s*\d+:\s*\d+:(?:\s*\d+:)?\s*(\S*)$/;
 const SUMMARY = /: (\d+) extents? found/;
-/** Flags that leave the place of an extent meaningful. Any other one does not: delayed, inline, encoded, unknown. */
+/**
+ * Flags with which an extent's disk address is reliable. With any other flag (delayed, inline, encoded, unknown), it is
+ * not.
+ */
 const HARMLESS = new Set(['', 'last', 'eof', 'shared', 'merged', 'unwritten']);
 
 /** Bytes of a file that may hold data. */
 export interface Extent extends ByteRange {
-  /** Its place on the disk, in bytes. Undefined unless another file shares it and the place is certain. */
+  /** Its address on the disk, in bytes. Undefined unless another file shares the extent and the address is reliable. */
   readonly sharedAt: number | undefined;
 }
 
@@ -29,7 +35,7 @@ export function parseExtent(line: string): Extent | 'zeros' | undefined {
   return { offset: Number(first), length: Number(last) - Number(first) + 1, sharedAt };
 }
 
-/** The sorted extents of a file, after its data was written to the disk. Undefined when the list is not surely whole. */
+/** Flushes a file and returns its sorted extents. Undefined when the list may be incomplete. */
 export async function listExtents(exec: Exec, file: string): Promise<Extent[] | undefined> {
   const extents: Extent[] = [];
   const abort = new AbortController();
@@ -61,7 +67,9 @@ export async function listExtents(exec: Exec, file: string): Promise<Extent[] | 
   return result.code === 0 && !abort.signal.aborted && SUMMARY.test(result.stdout) ? extents : undefined;
 }
 
-/** The number of extents of a file that may be in use. The summary of `filefrag` would count only the jumps on the disk. */
+/**
+ * Counts the extents of a file, which may be in use. The summary of `filefrag` would count only the jumps on the disk.
+ */
 export async function countExtents(exec: Exec, file: string): Promise<number | undefined> {
   const options = { env: toolEnvironment(), timeoutMs: LIST_TIMEOUT_MS };
   const result = await exec(['/bin/sh', '-c', 'filefrag -v "$0" | tail -n 2', file], options);
@@ -82,7 +90,10 @@ export function joinRanges(ranges: Iterable<ByteRange>, bytes: number): ByteRang
   return joined;
 }
 
-/** The ranges in which two files of one file system have neither the same blocks nor both a hole, in order. */
+/**
+ * Yields, in order, the ranges in which two files of one file system may differ: all but their shared blocks and common
+ * holes.
+ */
 export function* differingRanges(one: readonly Extent[], other: readonly Extent[]): Generator<ByteRange> {
   let i = 0;
   let j = 0;
@@ -98,7 +109,10 @@ export function* differingRanges(one: readonly Extent[], other: readonly Extent[
   }
 }
 
-/** What a file has at the byte `at`, and where that ends. `next` is its first extent that ends after `at`. */
+/**
+ * Returns a file's disk address or hole at the byte `at`, and where that stretch ends. `next` is its first extent that
+ * ends after `at`.
+ */
 function stretchAt(next: Extent | undefined, at: number): { place: number | 'hole' | undefined; end: number } {
   if (next === undefined || next.offset > at) return { place: 'hole', end: next?.offset ?? Number.POSITIVE_INFINITY };
   const place = next.sharedAt === undefined ? undefined : next.sharedAt + at - next.offset;

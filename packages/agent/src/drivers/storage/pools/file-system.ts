@@ -68,7 +68,7 @@ export async function makeFileSystem(
   if (result.code === 0) return;
   const lines = result.stderr.trim().split('\n');
   // After the reason, mkfs.xfs prints how it is used.
-  const said = (fsType === 'xfs' ? lines.slice(0, 1) : lines.slice(-3)).join(' | ');
+  const reason = (fsType === 'xfs' ? lines.slice(0, 1) : lines.slice(-3)).join(' | ');
   const isFull = /No space left on device/.test(result.stderr);
-  throw new DriverFailure(isFull ? 'DiskFull' : 'FileSystemFailed', `${tool} failed on a new volume: ${said}`, true);
+  throw new DriverFailure(isFull ? 'DiskFull' : 'FileSystemFailed', `${tool} failed on a new volume: ${reason}`, true);
 }

@@ -1,9 +1,9 @@
 /** Recognises that a tool has failed to load a module of the kernel, which n3xd's unit forbids. */
 
-/** The words of modprobe from kmod. LVM passes them on. */
+/** Matches the error messages of kmod's modprobe, which LVM passes on. */
 const NOT_LOADED = /modprobe: (?:ERROR: could not insert '([\w-]+)'|(?:FATAL|WARNING): Module ([\w-]+) not found)/g;
 
-/** The message with a way out, if that is why the tool has failed. */
+/** Returns a message with advice if `stderr` shows that kernel modules could not be loaded. */
 export function missingModules(stderr: string): string | undefined {
   const names = [...new Set([...stderr.matchAll(NOT_LOADED)].map(([, refused, absent]) => refused ?? absent))];
   if (names.length === 0) return undefined;

@@ -17,7 +17,10 @@ function isOwn(path: string, file: TreeEntry): boolean {
   return isListed(path) || isTemporaryOf(path, isListed) || isNewDeviceLink;
 }
 
-/** Deletes n3x's files and the paths in `discard`, the mark last. Sets the rest aside in `pool`, the pool's directory. */
+/**
+ * Deletes n3x's files and the paths in `discard`, and the host's mark file last. Moves any other files aside into
+ * `pool`, the pool's directory.
+ */
 export async function clearInPool(pool: string, directory: string, discard: readonly string[] = []): Promise<void> {
   const owner = /[\w-]+/.exec(basename(directory))?.[0] ?? 'volume';
   await clearDirectory(directory, { owner, keepIn: pool, isOwn, records: [HOST_MARK_FILE], discard });

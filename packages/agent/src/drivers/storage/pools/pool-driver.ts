@@ -1,10 +1,11 @@
 /**
- * What stores the images of one pool. Every image has its own directory under the pool's path, and is `volume.img`
- * in it: a file, or a link to a block device. Callers create that directory, put stamps and marks into it, and may rename
- * it at any time. So a driver keeps what it must know about an image in the directory, and never in the directory's name.
+ * Defines the driver that stores the images of one pool. Every image has its own directory under the pool's path, and
+ * is `volume.img` in it: a file, or a link to a block device. Callers create that directory, put their own metadata
+ * files (stamps and marks) into it, and may rename it at any time. So a driver keeps what it must know about an image
+ * in the directory, and never in the directory's name.
  *
  * Every method can be repeated after a crash, and its effect is durable when it resolves. It rejects with a
- * `DriverFailure`, with the reason `DiskFull` when the pool has no room.
+ * `DriverFailure`, with the reason `DiskFull` when the pool has no free space.
  */
 import type { PoolAbilities, PoolHealth } from '@n3x/core/model/volume/pool';
 import type { DriverFailure } from '../../../base/failure.ts';
@@ -24,29 +25,32 @@ export interface ByteRange {
 export interface ImagePair {
   readonly from: string;
   readonly to: string;
-  /** For an image of a few MiB that must stay writable in a full pool: it should share no blocks. */
+  /** Asks for a copy that shares no blocks. For an image of a few MiB that must stay writable in a full pool. */
   readonly isApart?: boolean;
-  /** For a clone of an image in use: its writers should not wait. The blocks that they write meanwhile may get any data. */
+  /**
+   * Asks to clone an image in use without blocking its writers. Blocks that they write meanwhile may hold anything in
+   * the clone.
+   */
   readonly isInUse?: boolean;
 }
 
-/** The size of a pool, and its free space. With `refusal`, it takes no new data all the same. */
+/** The size of a pool, and its free space. With `refusal`, the pool accepts no new data despite that space. */
 export interface PoolRoom {
   readonly sizeBytes: number;
   readonly freeBytes: number;
   readonly refusal?: DriverFailure;
 }
 
-/** The bytes that new data may take in a pool. Rejects with the reason if it takes none for another reason than its space. */
+/** Returns the bytes that are free for new data in a pool. Rejects with the pool's refusal, if it has one. */
 export async function bytesToFill(driver: Pick<PoolDriver, 'room'>): Promise<number> {
   const { freeBytes, refusal } = await driver.room();
   if (refusal !== undefined) throw refusal;
   return freeBytes;
 }
 
-/** What stores the images of one pool. */
+/** Stores the images of one pool. */
 export interface PoolDriver {
-  /** What stores the images of its snapshots, if they are not with its volumes. */
+  /** The driver for the pool's snapshots, if they are stored apart from its volumes. */
   readonly snapshots?: PoolDriver;
   /** Finds out what the pool can do. Never rejects: a pool that does not work says so in `note`. */
   abilities(): Promise<PoolAbilities>;
@@ -59,8 +63,8 @@ export interface PoolDriver {
   /** Creates a writable image that reads as zeros. */
   create(directory: string, bytes: number): Promise<void>;
   /**
-   * Takes a snapshot of each image. With `instant` snapshots, each is one moment even while a guest writes. The caller
-   * pauses the guest if several must have the same moment. A snapshot stays when its image is removed.
+   * Takes a snapshot of each image. With `instant` snapshots, each is atomic even while a guest writes. The caller
+   * pauses the guest if several must be from the same point in time. A snapshot stays when its image is removed.
    */
   snapshot(pairs: readonly ImagePair[]): Promise<void>;
   /** Estimates in ms how long {@link snapshot} would make the writers of an image wait. */
@@ -78,8 +82,9 @@ export interface PoolDriver {
   /** Frees an image or a snapshot, even if it is half made. Call it before the directory is deleted. */
   remove(directory: string): Promise<void>;
   /**
-   * The ranges that may hold data. Everything else reads as zeros, unless somebody writes there during the call. ZFS reads
-   * all data to tell, except for a snapshot that was asked before, or whose {@link changes} since such a one were asked.
+   * Returns the ranges that may hold data. Everything else reads as zeros, unless somebody writes there during the
+   * call. ZFS has to read all data for this, unless the snapshot has a stored map: from an earlier call, or from a call
+   * of {@link changes} with a base that had a map.
    */
   data(directory: string, signal?: AbortSignal): Promise<readonly ByteRange[]>;
   /**

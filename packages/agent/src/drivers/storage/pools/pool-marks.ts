@@ -1,11 +1,11 @@
 /**
- * Lets a host recognise its pools, with a mark in the pool's directory and a copy of it next to the host's own data. If
- * the disk of a pool is not mounted, its directory looks like an empty pool. Anything created there would disappear
- * under the mount.
+ * Lets a host recognise its pools by a mark: a file with a random id in the pool's directory, with a copy next to the
+ * host's own data. If the disk of a pool is not mounted, its directory looks like an empty pool. Anything created there
+ * would disappear under the mount.
  *
- * The mark next to the host's own data also tells that this host used the pool before volumes named their creator. Once
- * they all do, or the host has moved to another cluster, `<pool>.named` is next to it. Then a volume without a name
- * belongs to someone else.
+ * Older volumes do not record which host created them. If the host has a copy of the mark, they count as its own. That
+ * ends once all volumes name their creator, or the host has moved to another cluster: the file `<pool>.named` next to
+ * the copy records this. A volume without a named creator then belongs to someone else.
  */
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
@@ -57,7 +57,7 @@ export class PoolMarks {
   /** Like {@link check}, but writes nothing. Resolves with whether this host has used the pool. */
   async verify(pool: Pool, what = `the pool ${pool.name}`): Promise<boolean> {
     const own = join(this.#directory, `${pool.name}.json`);
-    // This copy is written last, so it is read first.
+    // The host's copy of the mark is written last, so it is read first.
     const known = await read(own);
     if (known === undefined) return false;
     const found = await read(join(pool.path, MARK_FILE));
@@ -77,15 +77,15 @@ export class PoolMarks {
       await mkdir(pool.path, { recursive: true });
       await write(there, id);
     }
-    // Write this copy last. After a crash before it, the marked pool is simply accepted.
+    // Write the host's copy last. After a crash before that, the marked pool is simply accepted.
     await mkdir(this.#directory, { recursive: true });
     await this.named(pool.name);
     await write(own, id);
   }
 
   /**
-   * The same check for the directory of the microVMs, which may also be on a disk. A VM rebuilt there would lack its
-   * data.
+   * Like {@link check}, for the directory of the microVMs, which may also be on a separate disk. A VM that was rebuilt
+   * there without the disk would lack its data.
    */
   async checkStateDirectory(path: string): Promise<void> {
     // Its mark is in the same place as the default pool's, hidden from `ls`.
@@ -103,12 +103,12 @@ export class PoolMarks {
     return (await read(join(pool.path, MARK_FILE))) === known ? true : undefined;
   }
 
-  /** From now on, volumes without a named creator in this pool do not belong to this host. */
+  /** Records that, from now on, volumes without a named creator in this pool do not belong to this host. */
   async named(pool: string): Promise<void> {
     await writeFileAtomically(join(this.#directory, `${pool}.named`), '', 0o644);
   }
 
-  /** Does the same for every pool that this host has used. Called when it joins another cluster. */
+  /** Calls {@link named} for every pool that this host has used. Called when the host joins another cluster. */
   async allNamed(): Promise<void> {
     const names = (await unlessMissing(readdir(this.#directory))) ?? [];
     for (const name of names)

@@ -1,6 +1,7 @@
+/** The configuration of a pool, as the storage drivers see it. */
 import type { PoolKeys } from '../../../config/pool-keys.ts';
 
-/** A place for volumes. */
+/** A storage pool of this host. */
 export interface Pool {
   readonly name: string;
   /** Absolute path of its directory. */
@@ -9,6 +10,6 @@ export interface Pool {
   readonly reserveMib?: number;
   /** Factor by which its volumes may exceed its size. Default: 1. */
   readonly overcommit?: number | undefined;
-  /** Its type, and the keys of that type. Default: the images are files in its directory. */
+  /** Its type, and the configuration of that type. Default: the images are files in its directory. */
   readonly keys?: PoolKeys;
 }

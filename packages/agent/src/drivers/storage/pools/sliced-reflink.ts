@@ -1,4 +1,7 @@
-/** A reflink that is made in slices. A whole one blocks all writes to its source, for seconds if that is fragmented. */
+/**
+ * Makes a reflink slice by slice. A reflink of a whole file blocks all writes to the source, for seconds if it is
+ * fragmented.
+ */
 import { getSystemErrorName } from 'node:util';
 import { CLOSED_MODE } from '../../../base/close-file.ts';
 import { constants, copyFile, rm, writeFile } from '../../../base/disk.ts';
@@ -17,7 +20,10 @@ for (my $at = 0; $at < $size; $at += $slice) {
   ioctl($out, 0x4020940d, $range) or exit($! + 0);
 }`;
 
-/** Makes the new file `target`. Rejects as `copyFile` does. Without Perl, the reflink is a whole one. */
+/**
+ * Creates `target` as a reflink of `source`. Rejects as `copyFile` does. Without Perl, it clones the whole file at
+ * once.
+ */
 export async function reflinkInSlices(exec: Exec, source: string, target: string): Promise<void> {
   await writeFile(target, '', { flag: 'wx', mode: CLOSED_MODE });
   const argv = ['perl', '-e', SCRIPT, '--', source, target, String(SLICE_BYTES)] as const;

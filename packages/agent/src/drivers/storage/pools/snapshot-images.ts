@@ -1,4 +1,4 @@
-/** The images of a host's snapshots, for those who read them or receive them. */
+/** Interfaces for reading and receiving the images of a host's snapshots. */
 import type { HostVolume } from '@n3x/core/model/volume/volume';
 import type { PartRef } from '@n3x/core/ports/snapshots';
 import type { ByteRange, PoolDriver } from './pool-driver.ts';
@@ -9,12 +9,18 @@ export interface ImageReader extends AsyncDisposable {
   read(ranges: readonly ByteRange[], bytes: Uint8Array): Promise<void>;
 }
 
-/** A volume as it was at one moment, without an image of its own. It can end at any time, and then everything rejects. */
+/**
+ * A view: read access to a volume as it was at one point in time, without an image of its own. It can end at any time,
+ * and then all methods reject.
+ */
 export interface ImageView {
   readonly bytes: number;
   readonly usedBytes: number;
   open(): Promise<ImageReader>;
-  /** Rejects unless all reads so far have had the data of its moment. Call this before a copy counts. */
+  /**
+   * Rejects unless all reads so far have returned the data of that point in time. Call this before treating a copy as
+   * valid.
+   */
   confirm(): Promise<void>;
   /** As in `PoolDriver`. */
   data(): Promise<readonly ByteRange[]>;
@@ -26,7 +32,7 @@ export interface ImageView {
 export interface PooledImage {
   readonly directory: string;
   readonly driver: PoolDriver;
-  /** If it is present, the driver knows no image in the directory. */
+  /** Set if the data comes from a view. The driver then has no image in the directory. */
   readonly view?: ImageView;
 }
 
@@ -34,9 +40,11 @@ export interface PooledImage {
 export interface SnapshotImages {
   /** One volume of a whole snapshot. Undefined when this host does not have it. */
   part(ref: PartRef): Promise<PooledImage | undefined>;
-  /** The same, or a view in its place. That may have ended, and then serves only as the base of a later one. */
+  /**
+   * Like {@link part}, but may return a view instead. A view that has ended serves only as the base of a later view.
+   */
   partOrView(ref: PartRef): Promise<PooledImage | undefined>;
-  /** The volume of which this host has had a view. It may have changed since. */
+  /** The volume behind a view that this host has had. The volume may have changed since. */
   viewedVolume(ref: PartRef): Promise<PooledImage | undefined>;
   /**
    * The directories for a snapshot that is being fetched, one per volume. They keep their content between attempts, and

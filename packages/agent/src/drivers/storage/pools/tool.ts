@@ -33,6 +33,6 @@ function whatHappened({ timedOut, code, signal, stderr }: RunResult): string {
   if (timedOut) return 'it did not end in time';
   if (code === 0) return 'its output is too long';
   const lines = stderr.split('\n').filter((line) => !NOISE.test(line));
-  const said = lines.slice(0, 3).map((line) => line.trim());
-  return said.join(' | ') || `it ended with ${signal ?? code}`;
+  const firstLines = lines.slice(0, 3).map((line) => line.trim());
+  return firstLines.join(' | ') || `it ended with ${signal ?? code}`;
 }

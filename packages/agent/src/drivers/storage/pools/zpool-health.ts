@@ -1,11 +1,14 @@
-/** What ZFS knows of the disks of a pool. `zpool status` has had the same table since before it could print JSON. */
+/**
+ * Reads the health of a ZFS pool's disks from the table of `zpool status`, which versions without JSON output print
+ * too.
+ */
 import { firstFew } from '@n3x/core/base/first-few';
 import type { Exec } from '../../../base/exec.ts';
 import { runTool } from './tool.ts';
 
 /** A device or a group of them, as `print_status_config` of OpenZFS writes it. Spares have no counters. */
 const ROW = /^\t( *)(\S+) +([A-Z]+)(?: +(\d+) +(\d+) +(\d+))?/;
-/** Begins the devices that have no data of the pool. */
+/** Matches the heading of a section whose devices hold no data of the pool. */
 const AUXILIARY = /^\t(cache|spares)\s*$/;
 /** The states of a disk that still takes part. A `DEGRADED` disk has had too many errors. */
 const PRESENT = ['ONLINE', 'DEGRADED', 'AVAIL', 'INUSE'];
@@ -37,7 +40,10 @@ function names(rows: readonly Row[]): string {
   );
 }
 
-/** Why a pool with this output of `zpool status -p` is degraded; undefined when it is sound. The worst comes first. */
+/**
+ * Returns why a pool is degraded, given the output of `zpool status -p`, or undefined when it is healthy. It reports
+ * only the worst problem.
+ */
 export function parseZpoolStatus(text: string, pool: string): string | undefined {
   // A pool without its disks counts every read as damaged data.
   if (/^ *state: SUSPENDED/m.test(text))

@@ -1,4 +1,4 @@
-/** The image of a snapshot while the QEMU of a running guest writes it. */
+/** The target of a live copy: the image of a snapshot while the QEMU of a running guest writes it. */
 
 import { join } from 'node:path';
 import type { HostVolume } from '@n3x/core/model/volume/volume';
@@ -15,16 +15,16 @@ import type { FoundVolume } from '../volumes/volume-store.ts';
 export interface CopySource {
   readonly volume: Pick<HostVolume, 'name' | 'pool'>;
   readonly image: string;
-  /** A free path on the file system of the copy, which QEMU's user can reach. */
+  /** An unused path on the copy's file system that QEMU's user can reach. The copy is linked there for QEMU to open. */
   readonly lent: string;
   bytes(): Promise<number>;
-  /** The bytes that a copy with so many may still take. */
+  /** Returns how much more space the copy may need, given that it uses `copiedBytes` so far. */
   missingBytes(copiedBytes: number): Promise<number>;
   /** Writes out what the host has cached. */
   sync(): Promise<void>;
 }
 
-/** A volume without a mirror as such a drive. */
+/** Adapts a volume without a mirror to a {@link CopySource}. */
 export function plainSource({ stamp, pool, image, directory, driver }: FoundVolume): CopySource {
   return {
     volume: { name: stamp.name, pool },
@@ -58,8 +58,9 @@ export class CopyTarget implements DiskMirror {
   }
 
   /**
-   * QEMU may not enter the directory of a snapshot, and Node cannot send it a descriptor. So the file has a second name
-   * next to the volume, and belongs to QEMU's user, until QEMU has opened it.
+   * Creates the image, and calls `use` with a path at which QEMU can open it. QEMU may not enter the directory of a
+   * snapshot, and Node cannot send it a descriptor. So during `use`, the file has a hard link next to the volume, and
+   * belongs to QEMU's user.
    */
   readonly offer = async (bytes: number, use: (path: string) => Promise<unknown>): Promise<void> => {
     const { driver, directory } = this.#to;
@@ -92,12 +93,15 @@ export class CopyTarget implements DiskMirror {
     await this.syncVolume();
   }
 
-  /** The same for the volume alone. */
+  /** Like {@link sync}, for the volume alone. */
   syncVolume(): Promise<void> {
     return this.#from.sync();
   }
 
-  /** QEMU refuses a new size while its job runs. Call this afterwards, in case the volume grew just as the job began. */
+  /**
+   * Grows the copy and tells the guest the new size, if the volume grew just as the job began. Call this after the job,
+   * because QEMU refuses a new size while it runs.
+   */
   async matchGrowth(): Promise<void> {
     const bytes = await this.#from.bytes();
     if (this.#file === undefined || bytes <= (await this.#file.stat()).size) return;
@@ -111,7 +115,7 @@ export class CopyTarget implements DiskMirror {
     await this.#to.driver.seal(this.#to.directory);
   }
 
-  /** Frees the room of a failed copy, even if QEMU still has the file open. */
+  /** Frees the space of a failed copy, even if QEMU still has the file open. */
   async empty(): Promise<void> {
     await this.#file?.truncate(0);
   }

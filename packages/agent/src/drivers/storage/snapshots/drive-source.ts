@@ -1,4 +1,7 @@
-/** What a view needs of a volume, which is a file or the device of a mirror. */
+/**
+ * Gives files and the devices of mirrors one interface as the source of a view, which is read access to a running
+ * guest's volume as it was at one point in time.
+ */
 import { join } from 'node:path';
 import { LENT_FILE } from '../pools/pool-driver.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
@@ -13,7 +16,7 @@ export interface DriveSource {
   readonly usedBytes: number;
   /** The directory of its file. A device has none. */
   readonly directory?: string;
-  /** A free name in its pool that QEMU's user can reach. */
+  /** An unused path in its pool that QEMU's user can reach. */
   readonly lent: string;
   /** Copies it while the guest writes, and leaves the copy unsealed. */
   clone(to: PooledImage): Promise<void>;
@@ -32,7 +35,7 @@ export function fileSource({ uid, image, bytes, usedBytes, directory }: FoundVol
   };
 }
 
-/** Nobody knows how much data a device has, so all of it counts as used. */
+/** Adapts the device of a mirror. The amount of data on a device is unknown, so all of it counts as used. */
 export async function deviceSource(mirror: MirrorSource): Promise<DriveSource> {
   const { volume, image, lent } = mirror;
   const bytes = await mirror.bytes();

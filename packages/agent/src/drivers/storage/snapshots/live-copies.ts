@@ -1,4 +1,4 @@
-/** Full copies of the volumes of running guests, for pools without instant snapshots. QEMU makes them. */
+/** Makes full copies of the volumes of running guests with QEMU's mirror jobs, for pools without instant snapshots. */
 import { describeError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { DriverFailure } from '../../../base/failure.ts';
@@ -12,10 +12,13 @@ import type { Qmp } from '../../qmp/qmp.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
 import { type CopySource, CopyTarget } from './copy-target.ts';
 
-/** Time in ms between two polls of the jobs, at first and at most. */
+/** Time in ms between two polls of the jobs: initial and maximum. */
 const POLL_MS = { first: 20, longest: 1_000 };
 const COPY_LIMIT_MS = 24 * 3_600_000;
-/** A pause waits for the host's cache. So that is written out first, until a round takes less than `quickMs`. */
+/**
+ * Pausing a guest waits for the host's cache to be flushed. So the cache is flushed in advance, until a round takes
+ * less than `quickMs`.
+ */
 const SYNC = { rounds: 8, quickMs: 20 };
 /** Time in ms between two attempts to remove jobs from a guest that does not answer. */
 const REMOVE_AGAIN_MS = 5_000;
@@ -26,7 +29,10 @@ export interface LiveCopy<T> {
   readonly images: readonly { readonly from: CopySource; readonly to: PooledImage }[];
   /** Rejects unless a pool can spare so many more bytes. */
   checkRoom(pool: string, bytes: number): Promise<void>;
-  /** Called once the copies follow every write. It must pause the guest and call `detach`, which fixes their moment. */
+  /**
+   * Called once the copies follow every write. It must pause the guest and call `detach`, which ends the mirroring and
+   * so fixes the snapshot's point in time.
+   */
   finish(detach: (control: Qmp) => Promise<void>): Promise<T>;
   readonly signal: AbortSignal;
 }
@@ -40,7 +46,7 @@ async function isAlive(pid: number, startTicks: string | undefined): Promise<boo
   return startTicks !== undefined && (await readProcess(pid))?.startTicks === startTicks;
 }
 
-/** The copies of a host. Those of one guest take turns, because a disk can have only one job. */
+/** Runs the live copies of a host. The copies of one guest run one at a time, because a disk can have only one job. */
 export class LiveCopies {
   readonly #turns = new KeyedQueue();
   readonly #journal: JournalPort;
@@ -67,7 +73,7 @@ export class LiveCopies {
         if (!(await isAlive(guest.pid, startTicks))) throw stoppedDuringCopy(guest.name);
         const result = await this.#fill(copy, targets)
           .catch(async (error: unknown) => {
-            // The pause for the removal of the jobs would wait for this.
+            // Flush now, or the guest would have to wait for it while it is paused for the removal of the jobs.
             await Promise.allSettled(targets.map((target) => target.syncVolume()));
             throw error;
           })
@@ -87,12 +93,15 @@ export class LiveCopies {
     });
   }
 
-  /** Runs `work` once the earlier copies of a guest have ended. QEMU starts no view of a disk that it mirrors. */
+  /**
+   * Runs `work` once the earlier copies of a guest have ended. QEMU cannot start a view of a disk while it mirrors that
+   * disk.
+   */
   after<T>(guest: RunningGuest, work: () => Promise<T>): Promise<T> {
     return this.#turns.run(guest.name, () => work());
   }
 
-  /** The same for `work` that starts jobs. They are removed afterwards. */
+  /** Like {@link after}, for `work` that starts QEMU jobs. The jobs are removed afterwards. */
   async withJobs(guest: RunningGuest, work: () => Promise<void>): Promise<void> {
     const startTicks = (await readProcess(guest.pid))?.startTicks;
     await this.#turns.run(guest.name, async () => {
@@ -112,7 +121,7 @@ export class LiveCopies {
     await this.#keepRemoving(guest, (await readProcess(guest.pid))?.startTicks);
   }
 
-  /** Ends the attempts to remove jobs. The next n3xd goes on with them. */
+  /** Ends the attempts to remove jobs. The next n3xd resumes them. */
   close(): void {
     this.#closed.abort();
   }
@@ -144,12 +153,16 @@ export class LiveCopies {
       tookMs = performance.now() - began;
       await check();
     }
-    // A guest that was frozen meanwhile must be noticed before `finish`, for which a stop would wait.
+    // Check once more that the guest answers. A frozen guest must be noticed before `finish`, which would block a stop
+    // of the VM.
     await mirrorsAreReady(guest, targets.length);
     return await copy.finish((control) => detachMirrors(control, targets.length));
   }
 
-  /** Never rejects. A guest that is frozen or shuts down does not answer, and is asked again later. */
+  /**
+   * Removes the guest's jobs, and then catches up on volumes that have grown. Never rejects. A guest that is frozen or
+   * shuts down does not answer, so the removal is retried later.
+   */
   async #tidy(guest: RunningGuest, startTicks: string | undefined, targets: readonly CopyTarget[]): Promise<void> {
     if (!(await this.#remove(guest, startTicks))) return void this.#keepRemoving(guest, startTicks);
     for (const target of targets) {
@@ -166,7 +179,7 @@ export class LiveCopies {
     }
   }
 
-  /** Whether the guest has no jobs any more. Never rejects. */
+  /** Tries to remove the guest's jobs, and returns whether they are gone. Never rejects. */
   async #remove(guest: RunningGuest, startTicks: string | undefined): Promise<boolean> {
     try {
       if (await isAlive(guest.pid, startTicks)) await removeMirrors(guest);

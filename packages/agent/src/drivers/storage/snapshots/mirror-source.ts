@@ -1,4 +1,6 @@
-/** A mirrored volume as the source of a snapshot, which is a file in the directory of its pool. */
+/**
+ * Adapts a mirrored volume as the source of a snapshot. The snapshot is a file in the directory of the volume's pool.
+ */
 import { join } from 'node:path';
 import type { HostVolume } from '@n3x/core/model/volume/volume';
 import type { OpenMirror } from '@n3x/core/ports/mirrors';
@@ -17,11 +19,14 @@ export interface CopyLimits {
   checkRoom(bytes: number): Promise<void>;
 }
 
-/** It does not release its device. */
+/** Copies a mirrored volume from its device. The caller must release the device. */
 export class MirrorSource implements CopySource {
   readonly volume: HostVolume;
   readonly image: string;
-  /** QEMU's user cannot enter the directory of a mirror. */
+  /**
+   * The path at which QEMU opens the copy. It is in the pool's directory, because QEMU's user cannot enter the
+   * mirror's.
+   */
   readonly lent: string;
   readonly #device: HeldDevice;
   readonly #limits: CopyLimits;
@@ -51,7 +56,10 @@ export class MirrorSource implements CopySource {
       throw new DriverFailure('HostError', `volume ${name} has grown since the request: try again`, true);
   }
 
-  /** Nobody knows how much data a device has. So this is only what may come before the next check of the room. */
+  /**
+   * Returns only the bytes that may be copied before the next check of free space, because the amount of data on a
+   * device is unknown.
+   */
   missingBytes(copiedBytes: number): Promise<number> {
     return Promise.resolve(Math.min(STEP_BYTES, Math.max(0, this.volume.sizeMib * MIB - copiedBytes)));
   }

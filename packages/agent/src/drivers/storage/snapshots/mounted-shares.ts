@@ -1,6 +1,7 @@
 /**
- * The shares in a snapshot. The host writes to their volumes, and not the hypervisor. An instant snapshot needs only that
- * the host has flushed them. A full copy needs them frozen, and the guest's writes to them wait meanwhile.
+ * Prepares shares for a snapshot. A share is a volume that the host mounts and writes to, instead of the hypervisor.
+ * For an instant snapshot, the host only has to flush it. For a full copy it must be frozen, and the guest's writes to
+ * it wait meanwhile.
  */
 import { DriverFailure } from '../../../base/failure.ts';
 import { flushShare, freezeShare, mountPointOf, type VmHost } from '../volumes/share-mounts.ts';
@@ -47,7 +48,7 @@ export class MountedShares implements AsyncDisposable {
     }
   }
 
-  /** Makes the images whole, and keeps those unchanged that are copied. */
+  /** Flushes all shares, and freezes those whose snapshot is a full copy. */
   async hold(): Promise<void> {
     await this.flush();
     for (const { image } of this.#copied) {

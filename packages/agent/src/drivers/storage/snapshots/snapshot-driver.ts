@@ -15,7 +15,10 @@ import { type TakeContext, takeSnapshot } from './snapshot-take.ts';
 
 /** Time in ms between two checks of the pools. */
 const POLL_MS = 10_000;
-/** An open view fills its pool as fast as its guest writes. So the pause is then only this many ms, or 20 times the check. */
+/**
+ * Time in ms between two checks while a view is open, because it fills its pool as fast as its guest writes. Slow
+ * checks stretch the pause to 20 times their duration.
+ */
 const VIEW_POLL_MS = 1_000;
 /** Time in ms that actions get when n3xd ends. */
 const CLOSE_MS = 2_000;
@@ -24,7 +27,7 @@ export interface SnapshotDriverOptions extends TakeContext {
   readonly journal: JournalPort;
   /** Copies a snapshot from another host into `snapshots`. It must end soon after the signal. */
   readonly fetch: (action: Extract<SnapshotAction, { type: 'fetch' }>, signal: AbortSignal) => Promise<void>;
-  /** Whoever else starts jobs in guests must use the same. Default: its own. */
+  /** Must be shared with all other code that starts QEMU jobs in guests. Default: a new instance. */
   readonly copies?: LiveCopies;
   /** Finds the guests in which an earlier n3xd has begun to copy volumes. */
   readonly copying?: () => Promise<readonly RunningGuest[]>;
@@ -45,7 +48,7 @@ export class SnapshotDriver implements SnapshotPort {
   readonly #undropped = new Map<string, string>();
   #hasViews = false;
   readonly #watcher = new Watcher({
-    inspect: () => this.#options.snapshots.list((id, error) => this.#isUnreadable(id, error)),
+    inspect: () => this.#options.snapshots.list((id, error) => this.#logUnreadable(id, error)),
     report: (found) => {
       this.#hasViews = found.some(({ isView, isWhole }) => isView === true && isWhole);
       this.#options.onObserved(found);
@@ -105,7 +108,10 @@ export class SnapshotDriver implements SnapshotPort {
     return this.#watcher.observe();
   }
 
-  /** Undefined when the pools have nothing of this snapshot. Otherwise why it cannot be dropped, or empty. */
+  /**
+   * Tells whether anything of a snapshot remains in the pools. Returns undefined if not, the reason if it cannot be
+   * dropped, and otherwise an empty string.
+   */
   async remains(id: string, isOwn: (mark: Mark) => boolean): Promise<string | undefined> {
     const wasBusy = this.#queue.keys().has(id);
     let problem = this.#undropped.get(id);
@@ -154,7 +160,7 @@ export class SnapshotDriver implements SnapshotPort {
   }
 
   /** Logs each unreadable snapshot only once, because the checks repeat. */
-  #isUnreadable(id: string, error: unknown): void {
+  #logUnreadable(id: string, error: unknown): void {
     if (this.#unreadable.has(id)) return;
     this.#unreadable.add(id);
     this.#options.journal.log('error', 'snapshot.unreadable', { snapshot: id, error: String(error) });

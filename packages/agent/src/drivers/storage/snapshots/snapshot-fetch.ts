@@ -9,6 +9,7 @@ import { logReceived, type Receiving, receiveRanges } from '../copy/range-receiv
 import type { Pool } from '../pools/pool.ts';
 import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
 
+/** A replica's volume that arrives within this many ms gets no final progress record. */
 const SHORT_MS = 5_000;
 
 /** Everything that a fetch needs. */
@@ -19,12 +20,15 @@ export interface FetchOptions extends LinkOptions {
   readonly isForMove: boolean;
   /** The pools. Snapshots leave their reserve to the guests. */
   readonly pools?: readonly Pool[];
-  /** See `Receiving`. */
+  /** Passed on as `admissions` of `Receiving`, which describes it. */
   readonly admissions?: KeyedQueue;
   readonly journal: JournalPort;
 }
 
-/** The base of a copy, if this host has it. */
+/**
+ * Finds the local image from which a copy can start: the snapshot `ref`, or else the volume behind its view. Undefined
+ * if this host has neither.
+ */
 export async function baseIn(
   images: Pick<SnapshotImages, 'part' | 'viewedVolume'>,
   ref: PartRef | undefined,
@@ -44,12 +48,12 @@ export async function fetchSnapshot(options: FetchOptions): Promise<void> {
   const { images, action, journal } = options;
   const { id, volumes, compareMs } = action;
   const usualMs = compareMs === undefined ? TRUST_MS.snapshot : TRUST_MS.replica;
-  const places = await images.receive(id, volumes);
-  if (places === undefined) return;
+  const targets = await images.receive(id, volumes);
+  if (targets === undefined) return;
   let wholeBytes = 0;
   const onDurable = (bytes: number): Promise<void> => images.progress(id, wholeBytes + bytes);
   for (const [index, { uid, pool, base, promisedMib = 0 }] of volumes.entries()) {
-    const image = places[index];
+    const image = targets[index];
     if (image === undefined) throw new Error(`snapshot ${id} has no place for volume ${uid}`);
     const receipt = await readReceipt(image.directory);
     if (receipt?.compared !== undefined && (await receivedSize(image)) !== undefined) {
@@ -73,15 +77,15 @@ export async function fetchSnapshot(options: FetchOptions): Promise<void> {
       });
     });
     logReceived(journal, { snapshot: id, volume: uid, from: options.source.name }, received, began);
-    // The usual round of a replica is too short for a note of its progress.
+    // A replica usually arrives too quickly for its progress to be worth recording.
     if (compareMs === undefined || performance.now() - began > SHORT_MS) await onDurable(received.imageBytes);
     wholeBytes += received.imageBytes;
   }
-  await images.finish(id, compareMs === undefined ? undefined : await comparedPercent(places, wholeBytes));
+  await images.finish(id, compareMs === undefined ? undefined : await comparedPercent(targets, wholeBytes));
 }
 
-async function comparedPercent(places: readonly PooledImage[], wholeBytes: number): Promise<number> {
+async function comparedPercent(targets: readonly PooledImage[], wholeBytes: number): Promise<number> {
   let bytes = 0;
-  for (const { directory } of places) bytes += (await readReceipt(directory))?.compared?.slices?.doneBytes ?? 0;
+  for (const { directory } of targets) bytes += (await readReceipt(directory))?.compared?.slices?.doneBytes ?? 0;
   return Math.min(100, Math.floor((100 * bytes) / wholeBytes));
 }

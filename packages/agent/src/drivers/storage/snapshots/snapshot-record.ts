@@ -1,4 +1,7 @@
-/** `snapshot.json`: what a snapshot consists of, and how far it is. Each pool with a part of the snapshot has a copy. */
+/**
+ * Reads and writes `snapshot.json`, which lists a snapshot's volumes and its progress. Each pool with a part of the
+ * snapshot has a copy.
+ */
 import { join } from 'node:path';
 import { momentSchema } from '@n3x/core/model/snapshot/snapshot';
 import { snapshotIdSchema, volumeUidSchema } from '@n3x/core/model/volume/volume';
@@ -16,8 +19,8 @@ const recordSchema = z.object({
   attempt: z.string(),
   parts: z.array(z.object({ uid: volumeUidSchema, name: z.string(), pool: z.string() })).min(1),
   /**
-   * `received`: all data of a fetch is durable, and some images may be sealed. `view`: it is complete, but some of its volumes
-   * are views. `released`: those have ended.
+   * `received`: all data of a fetch is durable, and some images may be sealed. `view`: the snapshot is complete, but
+   * some of its volumes are views instead of images. `released`: those views have ended.
    */
   state: z.enum(['partial', 'received', 'whole', 'view', 'released']),
   copiedBytes: z.int().min(0),

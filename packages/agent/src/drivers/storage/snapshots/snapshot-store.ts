@@ -1,17 +1,19 @@
 /**
- * The snapshots in the pools of a host:
+ * Stores the snapshots in the pools of a host:
  *
  *     <pool>/snapshots/<id>/snapshot.json      the record (snapshot-record.ts)
- *     <pool>/snapshots/<id>/n3x-host.json      its creator (../mark.ts)
- *     <pool>/snapshots/<id>/<uid>/volume.img   the image of one volume, or a view or a layer in its place
+ *     <pool>/snapshots/<id>/n3x-host.json      the mark that names its creator (../mark.ts)
+ *     <pool>/snapshots/<id>/<uid>/volume.img   the image of one volume
  *
- * If another cluster or host already uses the id, the name continues with `@` and some digits.
+ * Instead of an image, a volume may have a view, which reads from the volume itself (volume-view.ts), or a layer, which
+ * is a base image plus changes (../copy/image-layer.ts). If another cluster or host already uses the id, the name
+ * continues with `@` and some digits.
  *
- * A snapshot has such a directory in each pool of its volumes. It is whole when all their records say so. They are
- * written after all images are durable, and deleted before any image. So a crash never leaves half a snapshot that
- * counts.
+ * A snapshot has such a directory in each pool of its volumes. It is whole (complete) when all their records say so.
+ * The records are written after all images are durable, and deleted before any image. So a crash never leaves half a
+ * snapshot that counts as whole.
  *
- * A pool that cannot be read is passed over, so its snapshots are not found. Nothing is written without checking the pools
+ * A pool that cannot be read is skipped, so its snapshots are not found. Nothing is written without checking the pools
  * that it needs.
  */
 
@@ -41,11 +43,11 @@ import { VolumeView } from './volume-view.ts';
 const FOLDER = 'snapshots';
 const ENTRY = /^(s\d{1,16})(?:@[0-9a-f]{8})?$/;
 const MIB = 1_048_576;
-/** A view ends below this free space, also in a pool without a reserve. */
+/** A view ends when its pool has less free space than this, even if the pool has no reserve. */
 const VIEW_ROOM_MIB = 16;
 
 /** The directory of a snapshot in one pool. */
-interface Place {
+interface SnapshotDirectory {
   readonly id: string;
   readonly pool: string;
   readonly path: string;
@@ -53,7 +55,7 @@ interface Place {
 
 /** The directories of one snapshot. */
 interface Found {
-  readonly places: readonly Place[];
+  readonly places: readonly SnapshotDirectory[];
   /** Undefined unless every pool of the snapshot has a record of the same attempt. */
   readonly record: SnapshotRecord | undefined;
 }
@@ -78,11 +80,11 @@ export class SnapshotStore implements SnapshotImages {
 
   /** All snapshots, whoever created them. An unreadable one goes to `onError` and is left out. */
   async list(onError: (id: string, error: unknown) => void): Promise<ObservedSnapshot[]> {
-    const groups = new Map<string, { observed: Pick<ObservedSnapshot, 'id' | 'mark'>; places: Place[] }>();
+    const groups = new Map<string, { observed: Pick<ObservedSnapshot, 'id' | 'mark'>; places: SnapshotDirectory[] }>();
     const onFailed = (pool: string, error: unknown): void => {
       for (const id of this.#lastSeen.get(pool) ?? []) onError(id, error);
     };
-    for (const place of await this.#places(onFailed)) {
+    for (const place of await this.#listDirectories(onFailed)) {
       try {
         const mark = await this.#volumes.reads.run(place.pool, () => readMark(place.path));
         const isOwn = await this.#isOwn(place);
@@ -98,7 +100,7 @@ export class SnapshotStore implements SnapshotImages {
     const snapshots: ObservedSnapshot[] = [];
     for (const { observed, places } of groups.values()) {
       try {
-        const { record } = await examine(this.#volumes.reads, places);
+        const { record } = await mergeRecords(this.#volumes.reads, places);
         const isOpen = record?.state === 'view' && (await this.#areViewsOpen(places, record));
         const isWhole = isOpen || record?.state === 'whole';
         const { moment, used, comparedPercent } = isWhole ? record : {};
@@ -146,9 +148,9 @@ export class SnapshotStore implements SnapshotImages {
     return view instanceof VolumeView ? await view.volume() : undefined;
   }
 
-  /** Call this before a volume is removed. Its views keep its image, until the log drops them. */
+  /** Call this before a volume is removed. Lets its views keep its image until the cluster drops their snapshots. */
   async keepViewed({ uid, pool }: Pick<HostVolume, 'uid' | 'pool'>): Promise<void> {
-    for (const place of await this.#places()) {
+    for (const place of await this.#listDirectories()) {
       if (place.pool !== pool || !(await this.#isOwn(place))) continue;
       const find = () => VolumeView.in(join(place.path, uid), this.#volumes.driver(pool));
       // Other snapshots may be busy for hours.
@@ -166,7 +168,7 @@ export class SnapshotStore implements SnapshotImages {
     });
   }
 
-  async #views(places: readonly Place[], { parts }: SnapshotRecord) {
+  async #views(places: readonly SnapshotDirectory[], { parts }: SnapshotRecord) {
     const views = [];
     for (const part of parts) {
       const { directory, driver } = this.#image(places, part);
@@ -176,8 +178,11 @@ export class SnapshotStore implements SnapshotImages {
     return views;
   }
 
-  /** A view takes space as its guest writes, so it counts as ended once its pool has lost its reserve. */
-  async #areViewsOpen(places: readonly Place[], record: SnapshotRecord): Promise<boolean> {
+  /**
+   * Whether all views of a snapshot are still readable. A view takes space as its guest writes, so it counts as ended
+   * once its pool's free space falls below the reserve.
+   */
+  async #areViewsOpen(places: readonly SnapshotDirectory[], record: SnapshotRecord): Promise<boolean> {
     for (const { view, pool } of await this.#views(places, record)) {
       const { reserveMib = 0 } = this.#volumes.pools.find(({ name }) => name === pool) ?? {};
       const hasRoom = async () =>
@@ -189,8 +194,8 @@ export class SnapshotStore implements SnapshotImages {
   }
 
   /**
-   * Makes a snapshot, unless it is whole already. `fill` puts an image or a view into the directory of each volume. If it
-   * rejects, nothing stays.
+   * Makes a snapshot, unless it is whole already. `fill` puts an image or a view into the directory of each volume. If
+   * it rejects, the snapshot is removed.
    */
   make(
     id: string,
@@ -269,11 +274,14 @@ export class SnapshotStore implements SnapshotImages {
     throw new DriverFailure('DiskFull', message, true);
   }
 
-  /** The snapshots that others left in the pools, whole or not, and those that the cluster has forgotten. */
+  /**
+   * Lists the leftover snapshots in the pools, whole or not: those of other hosts or clusters, and those that the
+   * cluster has forgotten.
+   */
   async left(): Promise<LeftVolume[]> {
     const found: LeftVolume[] = [];
     const state = this.#member?.()?.state;
-    for (const place of await this.#places()) {
+    for (const place of await this.#listDirectories()) {
       const { id, pool, path } = place;
       const mark = await this.#volumes.reads.run(pool, () => readMark(path)).catch(() => undefined);
       if (mark === undefined) continue;
@@ -295,7 +303,9 @@ export class SnapshotStore implements SnapshotImages {
     return found;
   }
 
-  /** Deletes the directory of a snapshot in one pool. The mark goes last, so the rest of it always has an owner. */
+  /**
+   * Deletes the directory of a snapshot in one pool. The mark is deleted last, so that any remains still have an owner.
+   */
   async erase(pool: string, path: string): Promise<void> {
     await rm(join(path, RECORD_FILE), { force: true });
     await syncDirectory(path);
@@ -308,9 +318,9 @@ export class SnapshotStore implements SnapshotImages {
     await syncDirectory(dirname(path));
   }
 
-  /** Removes the empty directories that a crash left before their mark. */
+  /** Removes the empty directories that a crash left before their mark was written. */
   async sweep(): Promise<void> {
-    const places = await this.#places();
+    const places = await this.#listDirectories();
     const sweepPool = async (name: string): Promise<void> => {
       for (const { id, pool, path } of places.filter((place) => place.pool === name)) {
         await this.#queue.run(id, async () => {
@@ -322,8 +332,14 @@ export class SnapshotStore implements SnapshotImages {
     await Promise.all([...poolsOf(places)].map(sweepPool));
   }
 
-  /** The data in the volumes. Some pools cannot measure a snapshot, and no pool can measure a mirror. */
-  async #used(places: readonly Place[], volumes: readonly HostVolume[]): Promise<NonNullable<SnapshotRecord['used']>> {
+  /**
+   * Measures the data in each volume, or in its snapshot if the volume is a mirror, which no pool can measure. The
+   * volume is preferred because some pools cannot measure a snapshot.
+   */
+  async #used(
+    places: readonly SnapshotDirectory[],
+    volumes: readonly HostVolume[],
+  ): Promise<NonNullable<SnapshotRecord['used']>> {
     const used = [];
     for (const volume of volumes) {
       const { driver, directory } = this.#image(places, volume);
@@ -333,7 +349,10 @@ export class SnapshotStore implements SnapshotImages {
     return used;
   }
 
-  /** An unmounted pool would make a whole snapshot look like the rest of an attempt. */
+  /**
+   * Rejects unless all pools of the volumes are available. An unmounted pool would make a whole snapshot look like the
+   * remains of a failed attempt.
+   */
   async #checkPools(volumes: readonly HostVolume[]): Promise<void> {
     for (const pool of poolsOf(volumes)) await this.#volumes.poolToFill(pool);
   }
@@ -341,7 +360,7 @@ export class SnapshotStore implements SnapshotImages {
   /** Replaces what exists of a snapshot with empty directories. */
   async #begin(id: string, volumes: readonly HostVolume[]): Promise<Found & { readonly record: SnapshotRecord }> {
     await this.#drop(id);
-    const places: Place[] = [];
+    const places: SnapshotDirectory[] = [];
     for (const pool of poolsOf(volumes)) {
       const folder = join(this.#volumes.pool(pool), FOLDER);
       await mkdir(folder, { recursive: true });
@@ -366,9 +385,10 @@ export class SnapshotStore implements SnapshotImages {
     return { places, record };
   }
 
-  async #seal(places: readonly Place[], record: SnapshotRecord): Promise<void> {
+  async #seal(places: readonly SnapshotDirectory[], record: SnapshotRecord): Promise<void> {
     if (record.state === 'whole') return;
-    // A receiver cannot write to a sealed image. So after a crash, sealing must go on without it.
+    // Record first that all data has arrived. A receiver cannot write to a sealed image, so after a crash the sealing
+    // must continue without the receiver.
     await writeRecords(places, { ...record, state: 'received' });
     for (const part of record.parts) {
       const { driver, directory } = this.#image(places, part);
@@ -378,36 +398,39 @@ export class SnapshotStore implements SnapshotImages {
   }
 
   async #drop(id: string): Promise<void> {
-    for (const { pool, path } of await this.#own(id)) await this.erase(pool, path);
+    for (const { pool, path } of await this.#ownDirectories(id)) await this.erase(pool, path);
   }
 
-  #image(places: readonly Place[], { uid, pool }: Pick<HostVolume, 'uid' | 'pool'>): PooledImage {
+  #image(places: readonly SnapshotDirectory[], { uid, pool }: Pick<HostVolume, 'uid' | 'pool'>): PooledImage {
     const place = places.find((one) => one.pool === pool);
     if (place === undefined) throw new DriverFailure('VolumeMissing', `the snapshot of ${uid} is gone`, true);
     return { directory: join(place.path, uid), driver: this.#volumes.snapshotDriver(pool) };
   }
 
-  /** Rejects if a pool of `volumes` cannot be read. */
+  /** Finds this host's directories and record of a snapshot. Rejects if a pool of `volumes` cannot be read. */
   async #find(id: string, volumes: readonly HostVolume[] = []): Promise<Found> {
-    return await examine(this.#volumes.reads, await this.#own(id, volumes));
+    return await mergeRecords(this.#volumes.reads, await this.#ownDirectories(id, volumes));
   }
 
-  async #own(id: string, volumes: readonly HostVolume[] = []): Promise<Place[]> {
-    const places = await this.#places((pool, error) => {
+  async #ownDirectories(id: string, volumes: readonly HostVolume[] = []): Promise<SnapshotDirectory[]> {
+    const places = await this.#listDirectories((pool, error) => {
       if (poolsOf(volumes).has(pool)) throw error;
     });
-    const own: Place[] = [];
+    const own: SnapshotDirectory[] = [];
     for (const place of places) if (place.id === id && (await this.#isOwn(place))) own.push(place);
     return own;
   }
 
-  #isOwn({ pool, path }: Place): Promise<boolean> {
+  #isOwn({ pool, path }: SnapshotDirectory): Promise<boolean> {
     return this.#volumes.reads.run(pool, () => this.#marks.isOwn(path));
   }
 
-  /** The directories in all pools that can be read. The others go to `onFailed`, and the volume driver reports them. */
-  async #places(onFailed?: (pool: string, error: unknown) => void): Promise<Place[]> {
-    const placesIn = async ({ name: pool, path }: Pool): Promise<Place[]> => {
+  /**
+   * Lists the snapshot directories in all readable pools. Other pools go to `onFailed`, and the volume driver reports
+   * them.
+   */
+  async #listDirectories(onFailed?: (pool: string, error: unknown) => void): Promise<SnapshotDirectory[]> {
+    const placesIn = async ({ name: pool, path }: Pool): Promise<SnapshotDirectory[]> => {
       try {
         const names = await this.#volumes.reads.run(pool, () => namesIn(join(path, FOLDER)));
         const places = names.flatMap((name) => {
@@ -436,7 +459,10 @@ function hasViews(record: SnapshotRecord | undefined): boolean {
   return record?.state === 'view' || record?.state === 'released';
 }
 
-/** The layer comes first, because it becomes the image. */
+/**
+ * Whether a directory has a layer or an image. The layer is checked first, because it may turn into the image
+ * meanwhile.
+ */
 async function hasImage(directory: string): Promise<boolean> {
   return (await isLayer(directory)) || (await exists(join(directory, IMAGE_FILE)));
 }
@@ -445,12 +471,12 @@ async function partsIn(path: string): Promise<string[]> {
   return (await namesIn(path)).filter((name) => volumeUidSchema.safeParse(name).success).map((uid) => join(path, uid));
 }
 
-async function writeRecords(places: readonly Place[], record: SnapshotRecord): Promise<void> {
+async function writeRecords(places: readonly SnapshotDirectory[], record: SnapshotRecord): Promise<void> {
   for (const { path } of places) await writeRecord(path, record);
 }
 
-/** Joins the records of one snapshot. It is as far as the pool that is furthest behind. */
-async function examine(reads: PoolReads, places: readonly Place[]): Promise<Found> {
+/** Merges the records of one snapshot from all its pools. Its state is that of the pool that is furthest behind. */
+async function mergeRecords(reads: PoolReads, places: readonly SnapshotDirectory[]): Promise<Found> {
   const records = new Map<string, { record: SnapshotRecord; path: string }>();
   for (const { pool, path } of places) {
     const record = await reads.run(pool, () => readRecord(path));

@@ -1,4 +1,7 @@
-/** Takes one snapshot of some volumes, at one moment of their guest. */
+/**
+ * Takes a snapshot of some volumes, all at one point in time, called its moment. Depending on the pool and on whether
+ * the guest runs, each volume gets an instant snapshot, a full copy, or a view (volume-view.ts).
+ */
 
 import { assert } from '@n3x/core/base/assert';
 import type { Moment } from '@n3x/core/model/snapshot/snapshot';
@@ -8,7 +11,7 @@ import { open } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { findDisk } from '../../guests/guest-disks.ts';
 import { FREEZE_LIMIT_MS, whileFrozen } from '../../guests/guest-freeze.ts';
-import { PAUSE_LIMIT_MS, refuseWithoutPause, whilePaused, withControl } from '../../guests/guest-pause.ts';
+import { PAUSE_LIMIT_MS, requirePauseSupport, whilePaused, withControl } from '../../guests/guest-pause.ts';
 import type { Guests, RunningGuest } from '../../guests/running-guests.ts';
 import type { Qmp } from '../../qmp/qmp.ts';
 import type { MirrorData } from '../mirrors/mirror-data.ts';
@@ -21,15 +24,15 @@ import { type LiveCopies, stoppedDuringCopy } from './live-copies.ts';
 import { MirrorSource } from './mirror-source.ts';
 import { MountedShares } from './mounted-shares.ts';
 import type { SnapshotStore } from './snapshot-store.ts';
-import { drivesToView, filesToView, isOfMachine } from './view-choice.ts';
+import { drivesToView, filesToView, isFirmwareVolume } from './view-choice.ts';
 import { type ViewedPart, ViewedVolumes } from './viewed-volumes.ts';
 import { fileMark, VolumeView } from './volume-view.ts';
 
 const MIB = 1_048_576;
 
 /**
- * Rejects with `DiskFull` unless a pool can spare `bytes`. It keeps its reserve, and what its volumes have not written
- * yet. A pool that its configuration or a restore has overcommitted has not promised that.
+ * Rejects with `DiskFull` unless a pool can spare `bytes`. The pool must keep its reserve, and the space that its
+ * volumes have not written yet. The latter does not apply if its configuration or a restore has overcommitted it.
  */
 async function checkCopyRoom(
   { volumes: store, snapshots }: TakeContext,
@@ -84,7 +87,7 @@ interface Part {
   readonly to: PooledImage;
 }
 
-/** The same for a mirrored volume. */
+/** Like {@link Part}, for a mirrored volume. */
 interface MirrorPart {
   readonly from: MirrorSource;
   readonly to: PooledImage;
@@ -105,7 +108,7 @@ export async function takeSnapshot(context: TakeContext, action: Take, copying: 
   const { snapshots, guests } = context;
   const { id, vm } = action;
   if (await snapshots.has(id)) return;
-  // Its rest may take the room that the new attempt needs.
+  // Drop the remains of an earlier attempt, which may take the space that this one needs.
   for (const { pool } of action.volumes) await context.volumes.poolToFill(pool);
   await snapshots.drop(id);
   const found = await findVolumes(context.volumes, action);
@@ -139,7 +142,7 @@ export async function takeSnapshot(context: TakeContext, action: Take, copying: 
   };
   if (guest !== undefined && copyPools.size + drives.length > 0) {
     return await snapshots.make(id, action.volumes, (targets) =>
-      byQemu({ ...context, ...copying }, guest, action, partsOf(targets), copyPools),
+      takeWithQemu({ ...context, ...copying }, guest, action, partsOf(targets), copyPools),
     );
   }
   if (vm !== undefined && copyPools.size > 0 && action.shouldRun === true) {
@@ -147,7 +150,7 @@ export async function takeSnapshot(context: TakeContext, action: Take, copying: 
     throw new DriverFailure('HostError', message, true);
   }
   // This may take long, so it comes before anything that makes the guest wait.
-  const estimateMs = guest === undefined ? 0 : await prepare(found);
+  const estimateMs = guest === undefined ? 0 : await flushAndEstimate(found);
   await snapshots.make(id, action.volumes, async (targets) => {
     const { plain, files, mirrored } = partsOf(targets);
     const clone = async (): Promise<void> => {
@@ -157,12 +160,12 @@ export async function takeSnapshot(context: TakeContext, action: Take, copying: 
       for (const { from, to } of files) await viewFile(from, to);
       for (const { from, to } of mirrored) await from.copy(to);
     };
-    if (vm === undefined) return await ofStopped(clone);
+    if (vm === undefined) return await captureStopped(clone);
     return await guests.hold(vm, (now) => {
-      if (now === undefined) return ofStopped(clone);
+      if (now === undefined) return captureStopped(clone);
       if (copyPools.size > 0) throw new DriverFailure('HostError', `${vm} has just started: try again`, true);
       // The instant snapshot of a single image is always one moment.
-      return ofRunning(now, action, { estimateMs, mustPause: action.volumes.length > 1 }, clone);
+      return captureRunning(now, action, { estimateMs, mustPause: action.volumes.length > 1 }, clone);
     });
   });
 }
@@ -172,10 +175,11 @@ async function viewFile({ directory: volume, bytes, usedBytes }: FoundVolume, to
 }
 
 /**
- * QEMU copies the other volumes in `copyPools` while the guest runs. At the end, it fixes the moment of the `drives`, and the
- * remaining volumes get their snapshot. The drives alone need no pause for that.
+ * Takes the snapshot of a running guest with the help of its QEMU. First QEMU copies the volumes in `copyPools`, other
+ * than the `drives`, while the guest runs. Then it fixes the moment of the `drives`, and the remaining volumes get
+ * their snapshot. The drives alone need no pause for that.
  */
-async function byQemu(
+async function takeWithQemu(
   context: TakeContext & Copying,
   guest: RunningGuest,
   action: Take,
@@ -192,11 +196,12 @@ async function byQemu(
     if ((await withControl(guest, (control) => findDisk(control, guest, from.image))) === undefined)
       unplugged.push(from);
   }
-  // The small volumes of a machine are no drives of QEMU, and neither is a new volume that waits for the next start.
+  // QEMU cannot copy what is not one of its drives: the small UEFI and TPM volumes, and a new volume that waits for the
+  // next start.
   const instant = parts.filter(
-    ({ from }) => !copyPools.has(from.pool) || isOfMachine(from.stamp) || unplugged.includes(from),
+    ({ from }) => !copyPools.has(from.pool) || isFirmwareVolume(from.stamp) || unplugged.includes(from),
   );
-  const small = mirrored.filter(({ from }) => isOfMachine(from.volume));
+  const small = mirrored.filter(({ from }) => isFirmwareVolume(from.volume));
   const images = [
     ...parts.filter((part) => !instant.includes(part)).map(({ from, to }) => ({ from: plainSource(from), to })),
     ...mirrored.filter((part) => !small.includes(part)),
@@ -205,9 +210,9 @@ async function byQemu(
   await views.clone();
   const finish = async (detach?: (control: Qmp) => Promise<void>): Promise<Moment> => {
     await shares.flush();
-    const estimateMs = await prepare(instant.map(({ from }) => from));
+    const estimateMs = await flushAndEstimate(instant.map(({ from }) => from));
     const mustPause = detach !== undefined || action.volumes.length > Math.max(1, drives.length);
-    const fix = async (control: Qmp | undefined): Promise<void> => {
+    const fixMoment = async (control: Qmp | undefined): Promise<void> => {
       if (detach !== undefined) {
         assert(control !== undefined, 'only QEMU copies its disks');
         await detach(control);
@@ -220,7 +225,7 @@ async function byQemu(
     const moment = await guests.hold(guest.name, async (now) => {
       if (now?.pid !== guest.pid) throw stoppedDuringCopy(guest.name);
       await views.lend();
-      const fixed = await ofRunning(guest, action, { estimateMs, mustPause }, fix);
+      const fixed = await captureRunning(guest, action, { estimateMs, mustPause }, fixMoment);
       await views.publish();
       return fixed;
     });
@@ -248,9 +253,9 @@ async function holdMirrors(
     if (mirror === undefined) continue;
     assert(context.mirrors !== undefined, 'a host with mirrors has their driver');
     const device = held.use(await context.mirrors.hold(volume.pool, mirror));
-    // The volumes of a machine are copied while the guest waits, and take next to no room.
+    // UEFI and TPM volumes are copied while the guest waits, and take almost no space.
     const checkRoom = async (bytes: number) => {
-      if (!isOfMachine(volume)) await checkCopyRoom(context, volumes, volume.pool, bytes);
+      if (!isFirmwareVolume(volume)) await checkCopyRoom(context, volumes, volume.pool, bytes);
     };
     const source = new MirrorSource({ ...volume, mirror }, context.volumes.pool(volume.pool), device, {
       signal,
@@ -278,7 +283,10 @@ async function findVolumes(store: VolumeStore, { volumes }: Take): Promise<Found
   return all;
 }
 
-/** Rejects unless every pool has snapshots and room. Returns the pools whose snapshots are copies. `views` has the uids that take no room. */
+/**
+ * Rejects unless every pool supports snapshots and has enough free space. Returns the pools whose snapshots are copies.
+ * `views` has the uids of the volumes that need no space.
+ */
 async function checkPools(
   snapshots: SnapshotStore,
   found: readonly FoundVolume[],
@@ -295,7 +303,11 @@ async function checkPools(
     }
     if (can.snapshots === 'copy') copying.add(pool);
     // The files of a stopped guest are read in place, so its backup works in a pool that is nearly full.
-    if (isStopped && volumes.every(({ uid, stamp }) => views.includes(uid) || isOfMachine(stamp)) && views.length > 0)
+    if (
+      isStopped &&
+      volumes.every(({ uid, stamp }) => views.includes(uid) || isFirmwareVolume(stamp)) &&
+      views.length > 0
+    )
       continue;
     const usedBytes = volumes.reduce((sum, volume) => sum + (views.includes(volume.uid) ? 0 : volume.usedBytes), 0);
     const promisedMib = action.volumes.find((volume) => volume.pool === pool)?.promisedMib;
@@ -305,7 +317,7 @@ async function checkPools(
 }
 
 /** Writes out what the host has cached, so that this is not part of the pause. Returns the estimated pause in ms. */
-async function prepare(found: readonly FoundVolume[]): Promise<number> {
+async function flushAndEstimate(found: readonly FoundVolume[]): Promise<number> {
   let estimateMs = 0;
   for (const { driver, directory } of found) {
     await using image = await open(await driver.open(directory), 'r');
@@ -320,7 +332,7 @@ async function cloneAll(parts: readonly Part[]): Promise<void> {
   for (const { from, to } of parts) {
     // swtpm cuts its file down to what it uses, and a snapshot must have the size of its volume.
     if (from.stamp.name === TPM_VOLUME.name) await from.driver.grow(from.directory, from.stamp.sizeMib * 1_048_576);
-    const isApart = isOfMachine(from.stamp) && from.stamp.sizeMib <= TPM_VOLUME.sizeMib;
+    const isApart = isFirmwareVolume(from.stamp) && from.stamp.sizeMib <= TPM_VOLUME.sizeMib;
     const pair = { from: from.directory, to: to.directory, isApart };
     byDriver.set(to.driver, [...(byDriver.get(to.driver) ?? []), pair]);
   }
@@ -329,19 +341,23 @@ async function cloneAll(parts: readonly Part[]): Promise<void> {
   for (const result of results) if (result.status === 'rejected') throw result.reason;
 }
 
-async function ofStopped(clone: () => Promise<void>): Promise<Moment> {
+async function captureStopped(clone: () => Promise<void>): Promise<Moment> {
   const atMs = Date.now();
   await clone();
   return { atMs, consistency: 'stopped' };
 }
 
-async function ofRunning(
+/**
+ * Runs the callback that captures the volumes of a running guest, and returns the snapshot's moment. Meanwhile it
+ * freezes the guest's file systems if `quiesce` is set, and pauses the guest if `mustPause` is.
+ */
+async function captureRunning(
   guest: RunningGuest,
   { quiesce }: Take,
   { estimateMs, mustPause }: { readonly estimateMs: number; readonly mustPause: boolean },
-  fix: (control: Qmp | undefined) => Promise<void>,
+  fixMoment: (control: Qmp | undefined) => Promise<void>,
 ): Promise<Moment> {
-  if (mustPause) refuseWithoutPause(guest);
+  if (mustPause) requirePauseSupport(guest);
   if (mustPause && estimateMs > ESTIMATE_MAX_MS) {
     const message = `${guest.name} would be paused for about ${Math.round(estimateMs / 1000)} s, because its images are fragmented: stop it first, or take snapshots of single volumes`;
     throw new DriverFailure('Unsupported', message, false);
@@ -350,8 +366,8 @@ async function ofRunning(
   let pausedMs = 0;
   const timed = async (): Promise<void> => {
     atMs = Date.now();
-    if (mustPause) pausedMs = await whilePaused(guest, fix);
-    else await fix(undefined);
+    if (mustPause) pausedMs = await whilePaused(guest, fixMoment);
+    else await fixMoment(undefined);
   };
   const frozen = quiesce === true ? await whileFrozen(guest, timed, FREEZE_LIMIT_MS) : await timed();
   pausedMs = Math.round(Math.max(pausedMs, frozen?.frozenMs ?? 0));

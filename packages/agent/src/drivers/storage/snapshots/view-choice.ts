@@ -1,7 +1,10 @@
-/** Which volumes of a snapshot become views. docs/internals/decisions/changed-blocks.md has the figures. */
+/**
+ * Chooses which volumes of a snapshot become views (volume-view.ts) instead of images.
+ * docs/internals/decisions/changed-blocks.md has the measurements.
+ */
 import { isMachineVolume } from '@n3x/core/model/vm/boot-limits';
 import type { HostVolume } from '@n3x/core/model/volume/volume';
-import { hasViews, showsViews } from '../../guests/disk-views.ts';
+import { hasViews, supportsViews } from '../../guests/disk-views.ts';
 import { withControl } from '../../guests/guest-pause.ts';
 import type { RunningGuest } from '../../guests/running-guests.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
@@ -15,14 +18,16 @@ const REFLINK_MS_MAX = 50;
 /** Maximum number of volumes that are remembered as fragmented. */
 const FRAGMENTED_MAX = 4_096;
 
-/** Whether a volume has the variables of UEFI or the state of a TPM. Those are small, and no disks of QEMU. */
-export function isOfMachine(volume: Pick<HostVolume, 'name' | 'fsType'>): boolean {
+/**
+ * Whether a volume holds the UEFI variables or the state of a TPM. Such volumes are small, and are not disks in QEMU.
+ */
+export function isFirmwareVolume(volume: Pick<HostVolume, 'name' | 'fsType'>): boolean {
   return volume.fsType === 'none' && isMachineVolume(volume);
 }
 
 /** Whether a volume is a disk of its guest, and a file. */
 function isDiskFile({ driver, stamp }: FoundVolume): boolean {
-  return driver instanceof DirectoryPool && stamp.fsType !== 'share' && !isOfMachine(stamp);
+  return driver instanceof DirectoryPool && stamp.fsType !== 'share' && !isFirmwareVolume(stamp);
 }
 
 /** Whether each snapshot of a volume is a full copy. */
@@ -38,8 +43,9 @@ export async function filesToView(volumes: readonly FoundVolume[]): Promise<Foun
 }
 
 /**
- * The drives of a running guest whose moment QEMU fixes. `fragmented` remembers uids, because counting extents takes time too.
- * A lasting full copy is left to a mirror job, which cannot harm the guest. But QEMU refuses that beside a view.
+ * Selects the drives of a running guest that QEMU captures itself, because a snapshot in their pool would be slow.
+ * `fragmented` caches the uids of fragmented volumes, because counting extents takes time too. A lasting full copy is
+ * left to a mirror job, which cannot harm the guest, unless a view exists: QEMU refuses a mirror job beside one.
  */
 export async function drivesToView(
   guest: RunningGuest,
@@ -50,12 +56,12 @@ export async function drivesToView(
   const slow: DriveSource[] = [];
   let isView: boolean | undefined;
   const staysView = async () => {
-    isView ??= mayStayView && (await withControl(guest, showsViews));
+    isView ??= mayStayView && (await withControl(guest, supportsViews));
     return isView;
   };
   const avoidsMirrorJob = async () => (await staysView()) || (await withControl(guest, (control) => hasViews(control)));
   for (const mirror of mirrors) {
-    if (!isOfMachine(mirror.volume) && (await avoidsMirrorJob())) slow.push(await deviceSource(mirror));
+    if (!isFirmwareVolume(mirror.volume) && (await avoidsMirrorJob())) slow.push(await deviceSource(mirror));
   }
   for (const volume of volumes.filter(isDiskFile)) {
     const { uid, driver, directory } = volume;

@@ -1,4 +1,8 @@
-/** The volumes of a snapshot whose moment a running guest's QEMU fixes, because their pool would be slow. */
+/**
+ * Lets a running guest's QEMU capture the volumes whose pool would be slow. Each volume either stays a view
+ * (volume-view.ts), or is cloned while the guest writes. QEMU then patches the clone to match the snapshot's point in
+ * time.
+ */
 import { describeError } from '@n3x/core/base/errors';
 import { CLOSED_MODE } from '../../../base/close-file.ts';
 import { type FileHandle, link, open, rm } from '../../../base/disk.ts';
@@ -14,7 +18,7 @@ import type { PooledImage } from '../pools/snapshot-images.ts';
 import type { DriveSource } from './drive-source.ts';
 import { processMark, VolumeView } from './volume-view.ts';
 
-/** Time in ms between two polls of the jobs, at first and at most. */
+/** Time in ms between two polls of the jobs: initial and maximum. */
 const POLL_MS = { first: 10, longest: 1_000 };
 
 /** A volume, and its names in QEMU. */
@@ -30,7 +34,7 @@ export interface ViewedPart {
   readonly to: PooledImage;
 }
 
-/** Those of the volumes that a guest has as raw drives. */
+/** Returns those of the volumes that a guest has as raw drives. */
 export function drivesOf(guest: RunningGuest, volumes: readonly DriveSource[], isView: boolean): Promise<Drive[]> {
   return withControl(guest, async (control) => {
     const drives: Drive[] = [];
@@ -44,7 +48,10 @@ export function drivesOf(guest: RunningGuest, volumes: readonly DriveSource[], i
   });
 }
 
-/** One attempt. Call its methods in their order. After a failure, dropping the snapshot removes the rest from QEMU. */
+/**
+ * One attempt to capture the drives. Call its methods in the order of their declaration. After a failure, dropping the
+ * snapshot removes what is left in QEMU.
+ */
 export class ViewedVolumes implements AsyncDisposable {
   readonly #guest: RunningGuest;
   readonly #parts: readonly ViewedPart[];
@@ -71,7 +78,8 @@ export class ViewedVolumes implements AsyncDisposable {
   /** Gives QEMU its files. Call this and the next two methods while nothing starts, stops or moves the guest. */
   async lend(): Promise<void> {
     for (const { from, to } of this.#parts) {
-      // QEMU may not enter the directory of a snapshot. Without its name, the file of a view ends with that, or with QEMU.
+      // QEMU may not enter the directory of a snapshot, so it gets a temporary path. A view's file has no other name,
+      // so it disappears with the view, or with QEMU.
       const { lent } = from.volume;
       await rm(lent, { force: true });
       if (!from.isView) await link(await to.driver.open(to.directory), lent);
@@ -90,7 +98,7 @@ export class ViewedVolumes implements AsyncDisposable {
     }
   }
 
-  /** Fixes the moment. `held` is the connection of a pause. */
+  /** Fixes the snapshot's point in time. `held` is the QMP connection that has paused the guest, if any. */
   async start(held: Qmp | undefined): Promise<void> {
     if (this.#parts.length === 0) return;
     const start = (control: Qmp) => (this.#areViews ? qemu.startViews : qemu.startPatches)(control, this.#drives);

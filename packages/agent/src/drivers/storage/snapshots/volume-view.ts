@@ -1,6 +1,7 @@
 /**
- * `view.json`, in place of a snapshot's image: the volume itself shows how it was at the snapshot's moment. A running guest's
- * QEMU does that (../../guests/disk-views.ts). The file of a stopped guest does so until it changes.
+ * A view serves a snapshot's data from the volume itself, as it was when the snapshot was taken. It is recorded in
+ * `view.json`, in place of the snapshot's image. For a running guest, QEMU provides the old data
+ * (../../guests/disk-views.ts). For a stopped guest, the view is the volume's file, until that changes.
  */
 import { join } from 'node:path';
 import { assert } from '@n3x/core/base/assert';
@@ -21,10 +22,13 @@ import type { ImageReader, ImageView, PooledImage } from '../pools/snapshot-imag
 import { STAMP_FILE } from '../volumes/stamp.ts';
 
 const VIEW_FILE = 'view.json';
-/** Has the image of a volume that has left this host. */
+/** Subdirectory that keeps the image of a volume that has left this host. */
 const FORMER = 'former';
 
-/** By view. QEMU before 7.2.15, 8.2.8 and 9.2 aborts if two reads of one overlap (`reqlist_init_req` in block/reqlist.c). */
+/**
+ * Serialises the reads of each view. QEMU before 7.2.15, 8.2.8 and 9.2 aborts if two of them overlap
+ * (`reqlist_init_req` in block/reqlist.c).
+ */
 const reads = new KeyedQueue();
 
 const qemuSchema = z.object({
@@ -50,13 +54,16 @@ const recordSchema = z.object({
 type ViewRecord = z.infer<typeof recordSchema>;
 type QemuView = z.infer<typeof qemuSchema>;
 
-/** Tells a process from all others that have had its pid. Undefined when it has ended. */
+/** Returns a string that distinguishes a process from all others that have had its pid. Undefined when it has ended. */
 export async function processMark(pid: number): Promise<string | undefined> {
   const found = await readProcess(pid);
   return found && `${await readBootId()}/${found.startTicks}`;
 }
 
-/** Changes with each write to the image of a volume, and with each start of its VM, which replaces the stamp. */
+/**
+ * Returns a fingerprint of a volume. It changes with each write to the image, and with each start of the VM, which
+ * replaces `stamp.json`.
+ */
 export async function fileMark(volume: string): Promise<string> {
   const files = await Promise.all([IMAGE_FILE, STAMP_FILE].map((name) => unlessMissing(stat(join(volume, name)))));
   return files.map((file) => `${file?.ino}/${file?.size}/${file?.ctimeMs}`).join(' ');
@@ -88,7 +95,7 @@ export class VolumeView implements ImageView {
     return record && new VolumeView({ directory, driver }, record);
   }
 
-  /** Records a view. Do that before QEMU learns of it, so that a crash leaves nothing unknown there. */
+  /** Records a view. Call this before creating it in QEMU, so that a crash leaves no unrecorded view there. */
   static async record({ directory }: PooledImage, record: ViewRecord): Promise<void> {
     await writeFileAtomically(join(directory, VIEW_FILE), `${JSON.stringify(record)}\n`, 0o644);
   }
@@ -128,11 +135,12 @@ export class VolumeView implements ImageView {
 
   async confirm(): Promise<void> {
     const { qemu } = this.#record;
-    // A read that QEMU has overlapped with a failure to save old data still succeeds. The next one fails.
+    // If QEMU fails to save old data during a read, that read still succeeds, and only the next one fails. So read once
+    // more.
     await using reader = await this.open();
     await reader.read([{ offset: 0, length: 1 }], Buffer.alloc(1));
     if (qemu === undefined) return;
-    // If somebody has ended its job, it shows the moment of the view below it.
+    // If somebody has ended the view's job, reads return the data of the view below it.
     await this.#checked(async () => {
       if (!(await withControl(guestOf(qemu), (control) => hasViews(control, qemu.name))))
         throw new Error('its job was ended');
@@ -142,7 +150,7 @@ export class VolumeView implements ImageView {
   data(): Promise<readonly ByteRange[]> {
     const volume = this.#volume;
     return this.#checked(
-      async () => (await this.#withLater(await volume?.driver.data(volume.directory))) ?? span(0, this.bytes),
+      async () => (await this.#withLaterWrites(await volume?.driver.data(volume.directory))) ?? span(0, this.bytes),
     );
   }
 
@@ -151,7 +159,7 @@ export class VolumeView implements ImageView {
     const volume = this.#volume;
     return this.#checked(async () => {
       if (!(base.view instanceof VolumeView))
-        return await this.#withLater(await volume?.driver.changes(base.directory, volume.directory));
+        return await this.#withLaterWrites(await volume?.driver.changes(base.directory, volume.directory));
       const { qemu: since, file: before } = base.view.#record;
       if (qemu === undefined || since === undefined) return file !== undefined && file === before ? [] : undefined;
       // Another QEMU has no bitmap of that name.
@@ -176,12 +184,12 @@ export class VolumeView implements ImageView {
     return undefined;
   }
 
-  /** Ends it. QEMU goes on recording the changes since its moment. */
+  /** Ends the view. QEMU keeps recording which blocks have changed since its point in time. */
   end(): Promise<void> {
     return this.#inQemu((control, name) => endViews(control, name));
   }
 
-  /** Ends it, and removes all that is left of it. */
+  /** Ends the view, and removes its bitmaps and files. */
   async remove(): Promise<void> {
     await this.#inQemu(async (control, name) => {
       await endViews(control, name);
@@ -200,15 +208,21 @@ export class VolumeView implements ImageView {
     });
   }
 
-  /** Makes a list that was read from the volume true for the moment. The guest may have discarded blocks since. */
-  async #withLater(ranges: readonly ByteRange[] | undefined): Promise<readonly ByteRange[] | undefined> {
+  /**
+   * Adds the ranges that the guest has written since the view began, so that a list read from the live volume also
+   * holds for the view. The guest may have discarded blocks since.
+   */
+  async #withLaterWrites(ranges: readonly ByteRange[] | undefined): Promise<readonly ByteRange[] | undefined> {
     const { qemu, bytes } = this.#record;
     const later =
       ranges && (qemu === undefined ? [] : await writtenSince(guestOf(qemu), { ...qemu, bytes }, qemu.name));
     return ranges && later && common(span(0, this.bytes), union(ranges, later));
   }
 
-  /** QEMU fails the reads of a view that n3xd has ended. A file does not. */
+  /**
+   * Runs `work`, and rejects with `VolumeMissing` if the view has ended. QEMU fails the reads of an ended view by
+   * itself. A file does not, so it is checked afterwards.
+   */
   async #checked<T>(work: () => Promise<T>): Promise<T> {
     const ended = (cause?: unknown) => {
       const message =

@@ -1,4 +1,7 @@
-/** `fill.json`, next to the image of a half-filled volume: how much of it is durable. */
+/**
+ * Reads and writes `fill.json`, which lies next to the image of a half-filled volume and records how much of it is
+ * durable.
+ */
 
 import { join } from 'node:path';
 import { parseJson } from '@n3x/core/base/json';
@@ -34,7 +37,10 @@ export async function writeFillProgress(directory: string, progress: FillProgres
   await writeFileAtomically(join(directory, FILL_FILE), `${JSON.stringify(progress)}\n`, 0o644);
 }
 
-/** Whether a job may still go on with a half-filled volume. After its start, a host may not know that job yet. */
+/**
+ * Whether a job may still resume filling a half-filled volume. A host that has just started may not know of that job
+ * yet, so a volume newer than its state counts too.
+ */
 export function isAwaitedFill(member: ReturnType<MemberView>, uid: string): boolean {
   if (member === undefined) return false;
   const { state, hostId } = member;

@@ -1,21 +1,24 @@
-/** Finds the pools whose guests are about to run out of room. */
+/** Finds the pools whose guests are about to run out of disk space. */
 import { lowSpace } from '@n3x/core/model/volume/pool';
 import type { FoundVolumes } from '@n3x/core/ports/volumes';
 import type { VolumeStore } from './volume-store.ts';
 
 const MIB = 1_048_576;
-/** Fewest ms between two measurements. Block pools run a program for each. */
+/** Minimum time in ms between two measurements. Block pools run a program for each. */
 const MEASURE_MS = 4_000;
 
-type Short = Pick<FoundVolumes, 'full' | 'low'>;
+type Shortages = Pick<FoundVolumes, 'full' | 'low'>;
 
 /** The full pools of one host. */
 export class FullPools {
-  #short: Short = {};
+  #short: Shortages = {};
   #measuredMs = Number.NEGATIVE_INFINITY;
 
-  /** The pools with volumes that are short of space, or have less than their reserve left. Never rejects. */
-  async among({ volumes }: FoundVolumes, store: VolumeStore): Promise<Short> {
+  /**
+   * Returns the pools with volumes that are short of space (`low`), or have less than their reserve left (`full`).
+   * Never rejects.
+   */
+  async among({ volumes }: FoundVolumes, store: VolumeStore): Promise<Shortages> {
     const used = store.pools.filter(({ name }) => volumes.some(({ pool }) => pool === name));
     if (used.length === 0) return {};
     if (performance.now() - this.#measuredMs < MEASURE_MS) return this.#short;

@@ -1,9 +1,9 @@
-/** The copies of volumes that the receiver of a live migration fills. */
+/** Creates the copies of volumes that the receiver of a live migration fills. */
 
 import { isMachineVolume } from '@n3x/core/model/vm/boot-limits';
 import type { HostVolume } from '@n3x/core/model/volume/volume';
 import { DriverFailure } from '../../../base/failure.ts';
-import { needRoom } from '../copy/copy-link.ts';
+import { requirePoolSpace } from '../copy/copy-link.ts';
 import { writeReceipt } from '../copy/copy-receipt.ts';
 import type { CopyImage } from '../copy/copy-store.ts';
 import type { Receiving } from '../copy/range-receiver.ts';
@@ -12,7 +12,7 @@ import { DevicePool } from '../pools/blocks/device-pool.ts';
 import { bytesToFill } from '../pools/pool-driver.ts';
 import type { VolumeStore } from './volume-store.ts';
 
-/** Such a copy. */
+/** The copy of one volume on the receiver of a live migration. */
 export interface IncomingCopy {
   readonly volume: HostVolume;
   readonly image: CopyImage;
@@ -20,7 +20,10 @@ export interface IncomingCopy {
   readonly isCompared: boolean;
 }
 
-/** Creates one in its full size, with the move as its epoch. Rejects with a `DriverFailure` or a system error. */
+/**
+ * Creates a copy in its full size, with the move's index as its epoch. Rejects with a `DriverFailure` or a system
+ * error.
+ */
 export async function createIncomingCopy(
   store: VolumeStore,
   volume: HostVolume,
@@ -35,7 +38,7 @@ export async function createIncomingCopy(
   const imageBytes = volume.sizeMib * 1_048_576;
   const isBased = base?.driver === driver && !isMachineVolume(volume) && (await fits(base, imageBytes));
   const isShared = isBased && (await driver.abilities()).snapshots === 'instant';
-  needRoom(`volume ${volume.name}`, volume.pool, await bytesToFill(driver), isShared ? 0 : usedBytes);
+  requirePoolSpace(`volume ${volume.name}`, volume.pool, await bytesToFill(driver), isShared ? 0 : usedBytes);
   await image.claim({ ...volume, epoch: move, imageBytes });
   if (isBased) {
     await driver.clone({ from: base.directory, to: directory });
@@ -43,7 +46,7 @@ export async function createIncomingCopy(
   } else await driver.create(directory, imageBytes);
   // QEMU's own copy zeroes every hole. LVM and ZFS store those zeros, so the volume would take its whole size.
   const isCompared = isBased || (driver instanceof DevicePool && !isMachineVolume(volume));
-  // With this, a copy by ranges keeps the image that QEMU has open.
+  // The receipt makes a copy by ranges reuse this image, which QEMU has open.
   if (isCompared)
     await writeReceipt(directory, { format: 1, imageBytes, base: isBased ? base.ref : undefined, doneBytes: 0 });
   if ((await driver.size(directory))?.bytes !== imageBytes) {

@@ -1,4 +1,7 @@
-/** Looks through the pools of a host, each on its own. A pool that fails is reported, and never counts as empty. */
+/**
+ * Lists the volumes and copies in the pools of a host, each pool independently. A pool that fails is reported, and
+ * never counts as empty.
+ */
 
 import { dirname } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
@@ -14,7 +17,7 @@ import type { PoolMarks } from '../pools/pool-marks.ts';
 import type { PoolReads } from '../pools/pool-reads.ts';
 import type { Place, VolumePlaces } from './volume-places.ts';
 
-/** What a survey looks with. */
+/** What a survey of the pools needs. */
 export interface Surveyor {
   readonly reads: PoolReads;
   readonly places: VolumePlaces;
@@ -52,10 +55,12 @@ async function surveyPool(surveyor: Surveyor, pool: Pool): Promise<Found & { rea
   const { reads, places, marks } = surveyor;
   const found: Found = { volumes: [], copies: [], unreadable: [] };
   const errors: unknown[] = [];
-  /** What can still be read is reported, so a step that fails does not end the survey. */
+  /**
+   * Runs one step, and collects its error instead of ending the survey, so that whatever is readable is still reported.
+   */
   const step = <T>(work: () => Promise<T>) => reads.run(pool.name, work).catch((error) => void errors.push(error));
   const verify = async () => await marks?.verify(pool);
-  // The first error is reported, and the driver knows best why a directory is empty.
+  // Only the first error is reported, so ask the driver first: it knows best why a directory is empty.
   await step(async () => await surveyor.driver(pool.name).verify?.());
   // The disk may be mounted or unmounted during the survey, so its mark is read before and after.
   await step(verify);
@@ -87,7 +92,8 @@ async function readPlace(surveyor: Surveyor, pool: string, place: Place, found: 
     } else {
       const copy = await readCopy(path);
       if (copy?.uid === uid) found.copies.push({ ...observedCopy(pool, copy), ...by });
-      // A switch to it may have renamed it since the listing. To miss both names would deny that switch.
+      // A switch may have renamed the copy to the volume since the listing. Missing both names would suggest that the
+      // switch never happened.
       const renamed = copy === undefined ? await surveyor.places.own(dirname(path), uid, 'volume') : undefined;
       if (renamed !== undefined && !(await exists(path)) && !found.volumes.some((one) => one.uid === uid))
         await readPlace(surveyor, pool, { uid, kind: 'volume', path: renamed }, found);

@@ -1,4 +1,4 @@
-/** The driver of each type of pool. The keys of each type are in config/pool-keys.ts. */
+/** Creates the driver for each type of pool. The configuration of each type is in config/pool-keys.ts. */
 
 import type { Exec } from '../../../base/exec.ts';
 import { MirrorPool } from '../mirrors/mirror-pool.ts';

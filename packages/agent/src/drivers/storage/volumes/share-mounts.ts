@@ -1,4 +1,7 @@
-/** Mounts, grows, freezes and copies the volumes of shares. `share.sh` does the work. */
+/**
+ * Mounts, grows, freezes and copies the volumes of shares. A share is a directory of a guest whose volume the host
+ * mounts. `share.sh` does the work.
+ */
 
 import { basename } from 'node:path';
 import { PassThrough } from 'node:stream';
@@ -20,11 +23,11 @@ const FREE_PART_MIN = 0.1;
 /** Where the VMs of this host are, and how they run. */
 export interface VmHost {
   readonly layout: Layout;
-  /** Whether VMs have units. Then n3xd cannot mount, and lets systemd run what does. */
+  /** Whether VMs run as systemd units. If so, n3xd cannot mount by itself, and runs the script through systemd. */
   readonly hasUnits: boolean;
 }
 
-/** The parts of `share.sh`, each with its verb for messages. */
+/** The subcommands of `share.sh`, each with its verb for messages. */
 const VERBS = {
   mount: 'mount',
   'check-and-mount': 'mount',
@@ -35,23 +38,23 @@ const VERBS = {
   'copy-in': 'fill',
   'copy-out': 'copy',
 } as const;
-type Work = keyof typeof VERBS;
+type Subcommand = keyof typeof VERBS;
 
 /** Whether this host can mount the volumes of shares. */
 export async function canMountShares(): Promise<boolean> {
   return process.geteuid?.() === 0 && (await exists('/dev/loop-control'));
 }
 
-/** Runs a part of `share.sh`. Rejects with a `DriverFailure`. */
+/** Runs a subcommand of `share.sh`. Rejects with a `DriverFailure`. */
 export async function runShare(
   { hasUnits }: Pick<VmHost, 'hasUnits'>,
-  work: Work,
-  words: readonly string[],
+  work: Subcommand,
+  args: readonly string[],
   streams: Pick<RunOptions, 'input' | 'onOutput'> = {},
 ): Promise<void> {
   const env = toolEnvironment();
   const isCopy = work === 'copy-in' || work === 'copy-out';
-  const command = [...(isCopy ? ['unshare', '--mount', '--propagation=slave'] : []), ...SCRIPT, work, ...words];
+  const command = [...(isCopy ? ['unshare', '--mount', '--propagation=slave'] : []), ...SCRIPT, work, ...args];
   const options = { env, timeoutMs: isCopy ? COPY_MS : WORK_MS, keepBytes: 4096, ...streams };
   const inUnit = ['--wait', '--pipe', `--setenv=PATH=${env['PATH']}`, '--setenv=LC_ALL=C', '--'];
   // systemd would expand variables in each word.
@@ -59,15 +62,15 @@ export async function runShare(
     ? await exec([...IN_UNIT, ...inUnit, ...command.map((word) => word.replaceAll('$', '$$$$'))], options)
     : await exec(['env', ...command], options);
   if (result.code === 0 && result.stdout.endsWith('done\n')) return;
-  const said =
+  const errorText =
     result.spawnError ??
     result.stderr
       .trim()
       .split(/\s*\n\s*/)
       .slice(-2)
       .join(' ');
-  const why = result.code === 0 || said === '' ? 'the work was interrupted' : said;
-  throw new DriverFailure('HostError', `cannot ${VERBS[work]} the volume of a share (${words[0]}): ${why}`, true);
+  const why = result.code === 0 || errorText === '' ? 'the work was interrupted' : errorText;
+  throw new DriverFailure('HostError', `cannot ${VERBS[work]} the volume of a share (${args[0]}): ${why}`, true);
 }
 
 /** The file behind the loop device of a mount. Undefined for other devices. */
@@ -98,7 +101,10 @@ export async function shareMountAt(path: string): Promise<Mount | undefined> {
   return mount !== undefined && isShareMount(mount) ? mount : undefined;
 }
 
-/** Whether a mounted volume has had an error, after which it takes no writes. The check before a mount resets that count. */
+/**
+ * Whether a mounted volume has had an error, after which it accepts no writes. The file system check before a mount
+ * resets the error count.
+ */
 export async function hasFailed({ device }: Mount): Promise<boolean> {
   const name = basename((await unlessMissing(realpath(`/sys/dev/block/${device}`))) ?? device);
   return Number(await unlessGone(readFile(`/sys/fs/ext4/${name}/errors_count`, 'utf8'))) > 0;
@@ -128,8 +134,8 @@ export async function flushShare(point: string): Promise<void> {
 }
 
 /**
- * Holds up all writes to a mounted share for at most `limitMs`, even if n3xd dies. The returned function thaws it, and tells
- * whether it was frozen until then.
+ * Blocks all writes to a mounted share for at most `limitMs`, even if n3xd dies. The returned function thaws the share,
+ * and returns whether it was still frozen.
  */
 export async function freezeShare(host: VmHost, point: string, limitMs: number): Promise<() => Promise<boolean>> {
   const input = new PassThrough();

@@ -1,4 +1,7 @@
-/** `stamp.json`, next to the image of a volume: which volume it is, and its last writer. */
+/**
+ * Reads and writes a volume's stamp: the file `stamp.json` next to its image, which says which volume it is and the
+ * epoch of its last writer.
+ */
 
 import { join } from 'node:path';
 import { fileSystemSchema, volumeUidSchema } from '@n3x/core/model/volume/volume';

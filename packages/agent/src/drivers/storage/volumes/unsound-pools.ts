@@ -1,4 +1,4 @@
-/** Finds the pools that work, and still need a person. */
+/** Finds the pools that still work but need an admin's attention, such as a degraded RAID. */
 import { describeError } from '@n3x/core/base/errors';
 import { POOL_TEXT_MAX, type PoolHealth } from '@n3x/core/model/volume/pool';
 import type { JournalPort } from '@n3x/core/ports/journal';
@@ -6,26 +6,32 @@ import type { FoundVolumes } from '@n3x/core/ports/volumes';
 import type { PoolDriver } from '../pools/pool-driver.ts';
 import type { VolumeStore } from './volume-store.ts';
 
-/** Time in ms from one answer of a pool to the next question. */
+/** Time in ms from the end of one health check of a pool to the next. */
 const ASK_MS = 30_000;
 
-interface Asked {
+interface HealthCheck {
   health: PoolHealth;
-  /** Infinity while a question is open. */
+  /** When the next check is due. Infinity while one is running. */
   nextMs: number;
   hasFailed: boolean;
 }
 
-/** The health of one host's pools. No poll waits for it, because a pool with a dying disk may answer slowly and still work. */
+/**
+ * Checks the health of a host's pools in the background. No poll waits for a check, because a pool with a dying disk
+ * may answer slowly and still work.
+ */
 export class UnsoundPools {
   readonly #journal: JournalPort;
-  readonly #asked = new Map<string, Asked>();
+  readonly #asked = new Map<string, HealthCheck>();
 
   constructor(journal: JournalPort) {
     this.#journal = journal;
   }
 
-  /** The pools whose last answer was not sound. It asks those again that are due and have not failed. */
+  /**
+   * Returns the pools whose last health check found a problem. Starts a new check of each pool that is due and has not
+   * failed.
+   */
   among(
     { failed = [] }: FoundVolumes,
     store: Pick<VolumeStore, 'pools' | 'driver'>,
@@ -34,12 +40,12 @@ export class UnsoundPools {
       const asked = this.#asked.get(pool) ?? { health: {}, nextMs: 0, hasFailed: false };
       this.#asked.set(pool, asked);
       if (failed.some((one) => one.pool === pool)) return [];
-      if (performance.now() >= asked.nextMs) void this.#ask(pool, store.driver(pool), asked);
+      if (performance.now() >= asked.nextMs) void this.#checkHealth(pool, store.driver(pool), asked);
       return Object.keys(asked.health).length === 0 ? [] : [{ pool, health: asked.health }];
     });
   }
 
-  async #ask(pool: string, driver: PoolDriver, asked: Asked): Promise<void> {
+  async #checkHealth(pool: string, driver: PoolDriver, asked: HealthCheck): Promise<void> {
     asked.nextMs = Number.POSITIVE_INFINITY;
     try {
       const { degraded, keptSpace, refusal } = await driver.health();

@@ -1,7 +1,7 @@
 /**
- * Tells which host created which directory of a pool. A uid is unique within a cluster, but every cluster counts from
- * 1, and a disk may come from another machine or be shared. If others left a directory under the same uid, it stays,
- * and this host's directory gets a longer name next to it.
+ * Finds the directories of volumes in a pool (a `Place` is one of them), and tells which host created each. A uid is
+ * unique within a cluster, but every cluster counts from 1, and a disk may come from another machine or be shared. If
+ * others left a directory under the same uid, it stays, and this host's directory gets a longer name next to it.
  */
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
@@ -22,7 +22,7 @@ export interface Place {
   readonly path: string;
 }
 
-/** What an entry of a pool is. Undefined when it is no directory of a volume. */
+/** Parses the name of an entry in a pool's directory. Undefined when it is not the directory of a volume. */
 export function placeOf(pool: string, name: string): Place | undefined {
   const [, dot, uid, rest] = ENTRY.exec(name) ?? [];
   if (uid === undefined || (dot === '.') !== (rest !== undefined)) return undefined;

@@ -13,7 +13,10 @@ import { type Sending, sendRanges } from '../copy/range-sender.ts';
 import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
 import type { FoundVolume, VolumeStore } from './volume-store.ts';
 
-/** Maximum number of volumes that this host sends at a time, of snapshots, and of images. So replicas never crowd out a move. */
+/**
+ * Maximum number of volumes, snapshots and images that this host sends at a time. The limits are separate, so that
+ * replicas never crowd out a move.
+ */
 const MAX_READERS = { volumes: 4, snapshots: 16, images: 4 } as const;
 /** Time in ms between two checks whether the reader may continue. */
 const ALLOWED_MS = 2_000;
@@ -28,7 +31,7 @@ export interface VolumeServerOptions {
   readonly maySendSnapshot: (readerId: NodeId, id: string) => string | undefined;
   /** An image of this host; undefined when the reader is not to get it. */
   readonly imageFor?: (readerId: NodeId, id: string) => Promise<PooledImage> | undefined;
-  /** What takes a stream of a live migration; undefined when nothing waits for it. */
+  /** Returns the handler for a stream of a live migration; undefined when nothing waits for that stream. */
   readonly liveLink?: (readerId: NodeId, link: LiveLink) => ((duplex: Duplex) => void) | undefined;
   /** Speed limit for data that leaves this host. */
   readonly pace: Pace;
@@ -39,7 +42,7 @@ export interface VolumeServerOptions {
   readonly allowedMs?: number;
 }
 
-/** Tells the reader why, and ends the stream. */
+/** An error that ends the stream. Its message is sent to the reader. */
 class Refusal extends Error {
   readonly retriable: boolean;
 
@@ -97,7 +100,10 @@ export class VolumeServer {
     for (const channel of this.#channels) channel.destroy(new Error('this host no longer serves volumes'));
   }
 
-  /** The reader may be a moment ahead of this host, and then asks again. */
+  /**
+   * Hands the stream of a live migration to its handler, or closes it if there is none. The reader may be a moment
+   * ahead of this host, and then asks again.
+   */
   #passOn(channel: CopyChannel, readerId: NodeId, link: LiveLink): void {
     const take = this.#options.liveLink?.(readerId, link);
     if (take === undefined) {
@@ -109,6 +115,7 @@ export class VolumeServer {
     take(duplex);
   }
 
+  /** Runs `send`, or refuses if the maximum number of readers of this kind is reached. */
   async #counted(what: 'volumes' | 'snapshots' | 'images', send: () => Promise<void>): Promise<void> {
     const maximum = MAX_READERS[what];
     if (this.#readers[what] >= maximum) throw new Refusal(`it is already sending ${maximum} other ${what}`, true);
@@ -124,7 +131,7 @@ export class VolumeServer {
     const frame = decodeCopyFrame(first);
     if (frame.kind !== 'request') throw new Refusal('the request names no volume', false);
     const { request } = frame;
-    const found = await this.#allowed(readerId, request);
+    const found = await this.#allowedVolume(readerId, request);
     const { stamp, usedBytes, bytes: imageBytes } = found;
     if (imageBytes === 0) throw new Refusal(`the image of volume ${request.uid} is empty`, true);
     if (request.have > chunksOf(imageBytes)) {
@@ -132,7 +139,7 @@ export class VolumeServer {
     }
     const { name, sizeMib, fsType, epoch } = stamp;
     const header = { name, sizeMib, fsType, epoch, imageBytes, usedBytes, chunkBytes: CHUNK_BYTES } as const;
-    const sending = this.#sending(channel, found, () => this.#allowed(readerId, request, epoch));
+    const sending = this.#sending(channel, found, () => this.#allowedVolume(readerId, request, epoch));
     await sendChunks(sending, header, request.have);
   }
 
@@ -143,17 +150,20 @@ export class VolumeServer {
         'imageId' in image ? this.#allowedImage(readerId, image.imageId) : this.#allowedPart(readerId, image);
       sending = this.#sending(channel, await authorize(), authorize);
     } else {
-      const found = await this.#allowed(readerId, image);
+      const found = await this.#allowedVolume(readerId, image);
       const { name, sizeMib, fsType, epoch } = found.stamp;
       // A VM that starts here meanwhile may write between two reads. Then the sent data is inconsistent.
-      const authorize = () => this.#allowed(readerId, image, epoch);
+      const authorize = () => this.#allowedVolume(readerId, image, epoch);
       sending = { ...this.#sending(channel, found, authorize), stamp: { name, sizeMib, fsType, epoch } };
     }
     const older = base && (await this.#options.snapshots.partOrView(base));
     await sendRanges(sending, Buffer.from(key, 'hex'), older, trustsBase);
   }
 
-  /** `authorize` rejects when the reader may not go on. */
+  /**
+   * Builds the context for sending an image. It calls `authorize` regularly, which rejects when the reader may not
+   * continue.
+   */
   #sending(channel: CopyChannel, image: PooledImage, authorize: () => Promise<unknown>): Sending {
     const { pace, allowedMs = ALLOWED_MS } = this.#options;
     let authorizedAt = performance.now();
@@ -181,7 +191,7 @@ export class VolumeServer {
   }
 
   /** The volume, if it may be read now. With `epoch`, it must not have changed. */
-  async #allowed(readerId: NodeId, request: VolumeRequest, epoch?: number): Promise<FoundVolume> {
+  async #allowedVolume(readerId: NodeId, request: VolumeRequest, epoch?: number): Promise<FoundVolume> {
     const { uid, move } = request;
     const before = this.#options.mayServe(readerId, { uid, move });
     if (!before.ok) throw new Refusal(before.message, true);

@@ -1,19 +1,17 @@
 /**
- * The volumes in the pools of a host:
+ * Stores the volumes in the pools of a host:
  *
  *     <pool>/<uid>/volume.img   the image: a sparse file, or a link to a device (../pools/pool-driver.ts)
- *     <pool>/<uid>/stamp.json   which volume it is, and its last writer
- *     <pool>/.<uid>.new/        a volume being created. That of a restore outlasts a failure (fill-progress.ts)
+ *     <pool>/<uid>/stamp.json   the stamp: which volume it is, and its last writer
+ *     <pool>/.<uid>.new/        a volume being created. For a restore, it survives a failure (fill-progress.ts)
  *     <pool>/.<uid>.copy/       a copy from another host (copy-store.ts)
  *     <pool>/.<uid>.removed/    a volume being removed
  *
- * Each directory has a mark of its creator (../mark.ts). If another cluster or host already uses the uid, the name
- * continues with
- * `@` and some digits (volume-places.ts).
+ * Each directory has a mark, a file that names its creator (../mark.ts). If another cluster or host already uses the
+ * uid, the name continues with `@` and some digits (volume-places.ts).
  *
  * A volume is created under another name. It is renamed when its image, stamp and names are durable, so after a crash
- * it either
- * exists completely or not at all. A runner reaches the image through a link in the VM's state directory.
+ * it either exists completely or not at all. A runner reaches the image through a link in the VM's state directory.
  */
 
 import { basename, join } from 'node:path';
@@ -100,7 +98,7 @@ export interface Filling {
 
 /** The volumes of a host. */
 export class VolumeStore {
-  /** Whoever looks through all pools must do it with these, so that one pool cannot hold up the others. */
+  /** Limits the time of reads. Code that scans all pools must use it, so that one pool cannot hold up the others. */
   readonly reads: PoolReads;
   readonly #options: VolumeStoreOptions;
   readonly #places: VolumePlaces;
@@ -131,7 +129,7 @@ export class VolumeStore {
     return driver;
   }
 
-  /** The same for the snapshots of a pool. */
+  /** Like {@link driver}, for the snapshots of a pool. */
   snapshotDriver(name: string): PoolDriver {
     return this.driver(name).snapshots ?? this.driver(name);
   }
@@ -149,7 +147,10 @@ export class VolumeStore {
     return await this.reads.run(pool, () => this.#places.ownOrFree(this.pool(pool), uid, kind));
   }
 
-  /** Directory of a pool for new content. Rejects with `PoolMissing` when its disk is not mounted. */
+  /**
+   * Verifies and prepares a pool for new content, and returns its directory. Rejects with `PoolMissing` when its disk
+   * is not mounted.
+   */
   async poolToFill(name: string): Promise<string> {
     const path = this.pool(name);
     const { marks } = this.#options;
@@ -164,7 +165,7 @@ export class VolumeStore {
   /** A volume of this host. Undefined when it does not exist or is incomplete. May reject with `FileRefused`. */
   async find(volume: Pick<HostVolume, 'uid' | 'pool'>): Promise<FoundVolume | undefined> {
     const directory = await this.directory(volume);
-    await this.#guard(volume.pool, directory);
+    await this.#secureDirectories(volume.pool, directory);
     const { owner } = this.#options;
     // In other pools the image is a link, which the driver checks against its record.
     if (owner !== undefined && this.driver(volume.pool) instanceof DirectoryPool) {
@@ -181,8 +182,11 @@ export class VolumeStore {
     return await this.#read(volume, directory);
   }
 
-  /** Earlier builds gave the directory of a volume to the runners' user. On a read-only disk, that user cannot change it either. */
-  async #guard(pool: string, directory: string): Promise<void> {
+  /**
+   * Takes the directories of the pool and the volume back from the runners' user, to whom earlier builds gave them.
+   * Skips a read-only disk, where that user cannot change them either.
+   */
+  async #secureDirectories(pool: string, directory: string): Promise<void> {
     for (const path of [this.pool(pool), directory])
       await unlessCode(closeDirectory(path, this.#options.owner), 'EROFS');
   }
@@ -217,13 +221,13 @@ export class VolumeStore {
           ...(isCrowded && { isNearlyFull: true }),
         };
       }
-      // Its data is not lost, so it must not count as missing.
+      // An image without a valid stamp still has its data, so it must count as unreadable and not as missing.
       if ((await this.driver(pool).size(path)) === undefined) return undefined;
       throw new DriverFailure('VolumeUnstamped', `${path} has an image without the stamp of volume ${uid}`, true);
     };
     const parts = { reads: this.reads, places: this.#places, marks: this.#options.marks, read, onError };
     return surveyPools(
-      { ...parts, driver: (pool) => this.driver(pool), prepare: (pool) => this.#nameOld(pool) },
+      { ...parts, driver: (pool) => this.driver(pool), prepare: (pool) => this.#markOldVolumes(pool) },
       this.pools,
     );
   }
@@ -239,7 +243,10 @@ export class VolumeStore {
     return places.flatMap(({ kind, path }) => (kind === 'volume' || kind === 'copy' ? path : []));
   }
 
-  /** Everything that others left in the pools, complete or not, and the volumes that the cluster has forgotten. */
+  /**
+   * Lists the leftovers in the pools: everything of other hosts or clusters, complete or not, and the volumes that the
+   * cluster has forgotten.
+   */
   async left(): Promise<LeftVolume[]> {
     const found: LeftVolume[] = [];
     const state = this.#options.member?.()?.state;
@@ -266,8 +273,8 @@ export class VolumeStore {
     return found;
   }
 
-  /** Names this host as the creator of its volumes from the time before they had one. */
-  async #nameOld(pool: Pool): Promise<void> {
+  /** Marks this host as the creator of its older volumes, which record none. */
+  async #markOldVolumes(pool: Pool): Promise<void> {
     const { marks, member } = this.#options;
     if (marks === undefined || member?.() === undefined || this.#named.has(pool.name)) return;
     const hasOld = await marks.hasOld(pool);
@@ -298,7 +305,10 @@ export class VolumeStore {
     });
   }
 
-  /** The same, with the data of a snapshot in the same pool. `from` finds the directory of that image, or rejects. */
+  /**
+   * Like {@link create}, with the data of a snapshot in the same pool. `from` finds the directory of the snapshot's
+   * image, or rejects.
+   */
   restore(volume: HostVolume, from: () => Promise<string>): Promise<void> {
     return this.make(volume, async (driver, to) => {
       await driver.clone({ from: await from(), to });
@@ -308,8 +318,9 @@ export class VolumeStore {
   }
 
   /**
-   * The same, with data that `write` puts into an image. It gets none if the volume exists already. With a `source`, a
-   * failure or a crash keeps what `write` has noted for the next call, until {@link sweep} finds that no job needs it.
+   * Like {@link create}, with data that `write` puts into the image. `write` gets undefined if the volume exists
+   * already. With a `source`, the progress that `write` has recorded survives a failure or a crash for the next call,
+   * until {@link sweep} finds that no job needs it.
    */
   async fill(
     volume: HostVolume,
@@ -328,7 +339,10 @@ export class VolumeStore {
     await this.make(volume, fill, source);
   }
 
-  /** The same for any data. `fill` creates the image, and returns its size in MiB. `source` is as for {@link fill}. */
+  /**
+   * Like {@link create}, with any data. `fill` creates the image, and returns its size in MiB. `source` is as for
+   * {@link fill}.
+   */
   make(
     volume: HostVolume,
     fill: (driver: PoolDriver, directory: string) => Promise<number>,
@@ -342,17 +356,17 @@ export class VolumeStore {
         throw new DriverFailure('VolumeUnstamped', message, true);
       }
       const pool = await this.poolToFill(volume.pool);
-      const goesOn = await this.#isHalfFilled(volume, source);
-      if (!goesOn) await this.#removeRests(volume, ['new']);
+      const isResumed = await this.#isHalfFilled(volume, source);
+      if (!isResumed) await this.#removeLeftovers(volume, ['new']);
       const temporary = await this.directory(volume, 'new');
-      if (!goesOn) await mkdir(temporary, { mode: 0o755 });
+      if (!isResumed) await mkdir(temporary, { mode: 0o755 });
       try {
-        if (!goesOn) await this.#places.sign(temporary);
+        if (!isResumed) await this.#places.sign(temporary);
         const sizeMib = await fill(this.driver(volume.pool), temporary);
         const { uid, name, fsType } = volume;
         await writeStamp(temporary, { format: 1, uid, name, sizeMib, fsType, epoch: 0 });
       } catch (error) {
-        // It would take room in a pool that may be full.
+        // Erase what cannot be resumed. In a full pool, erase it in any case to free its space.
         if (isFull(error) || !(await this.#isHalfFilled(volume, source))) await this.erase(volume.pool, temporary);
         throw error;
       }
@@ -371,7 +385,10 @@ export class VolumeStore {
     return ((await this.driver(volume.pool).size(directory))?.bytes ?? 0) >= volume.sizeMib * MIB;
   }
 
-  /** Lets runners write the image in a directory, but not replace it. Only root may write what the host mounts. */
+  /**
+   * Lets runners write the image in a directory, but not replace it. A share stays with root, because the host mounts
+   * it.
+   */
   async lend(directory: string, fsType: HostVolume['fsType']): Promise<void> {
     if (fsType === 'share') return await chmod(directory, 0o700);
     await this.#options.own(join(directory, IMAGE_FILE));
@@ -414,7 +431,7 @@ export class VolumeStore {
     return this.#queue.run(volume.uid, async () => {
       await this.#throwAway(volume, 'volume');
       await this.#throwAway(volume, 'copy');
-      await this.#removeRests(volume, ['new']);
+      await this.#removeLeftovers(volume, ['new']);
     });
   }
 
@@ -459,7 +476,7 @@ export class VolumeStore {
         await writeStamp(copied, { format: 1, uid, name, sizeMib, fsType, epoch, move });
         await this.lend(copied, fsType);
         if (await exists(directory)) {
-          await this.#removeRests(volume, ['removed']);
+          await this.#removeLeftovers(volume, ['removed']);
           await rename(directory, await this.directory(volume, 'removed'));
           await syncDirectory(pool);
         }
@@ -467,7 +484,7 @@ export class VolumeStore {
         await syncDirectory(pool);
       }
       await rm(join(directory, COPY_FILE), { force: true });
-      await this.#removeRests(volume, ['removed', 'copy']);
+      await this.#removeLeftovers(volume, ['removed', 'copy']);
     });
   }
 
@@ -476,7 +493,10 @@ export class VolumeStore {
     return this.#queue.run(volume.uid, () => this.#throwAway(volume, 'copy'));
   }
 
-  /** Removes anything that a crash has left half created or half removed. Closes images that every user could read. */
+  /**
+   * Removes anything that a crash has left half created or half removed. Restricts the permissions of images that every
+   * user could read.
+   */
   async sweep(): Promise<void> {
     await Promise.all(this.pools.map((pool) => this.#sweep(pool)));
   }
@@ -484,7 +504,7 @@ export class VolumeStore {
   async #sweep(pool: Pool): Promise<void> {
     for (const { uid, kind, path } of await this.#placesIn(pool)) {
       if (kind !== 'removed' && kind !== 'new') {
-        await this.#guard(pool.name, path);
+        await this.#secureDirectories(pool.name, path);
         await closeToOthers(join(path, IMAGE_FILE));
         await discard(join(path, LENT_FILE));
         continue;
@@ -492,7 +512,7 @@ export class VolumeStore {
       if (kind === 'new' && isAwaitedFill(this.#options.member?.(), uid)) continue;
       // Wait for its turn: a volume that is being created right now is not a leftover.
       await this.#queue.run(uid, async () => {
-        await this.#removeRests({ uid, pool: pool.name }, [kind]);
+        await this.#removeLeftovers({ uid, pool: pool.name }, [kind]);
         // It is empty if the crash came before its mark.
         await rmdir(path).catch(() => undefined);
       });
@@ -500,11 +520,11 @@ export class VolumeStore {
   }
 
   /**
-   * Moves a directory out of the way durably, then removes it. So after a crash, nobody mistakes half of it for the
-   * whole.
+   * Removes a directory after durably renaming it, so that after a crash nobody mistakes its remains for a complete
+   * volume.
    */
   async #throwAway(volume: Pick<HostVolume, 'uid' | 'pool'>, kind: PlaceKind): Promise<void> {
-    await this.#removeRests(volume, ['removed']);
+    await this.#removeLeftovers(volume, ['removed']);
     const pool = this.pool(volume.pool);
     const directory = await this.#places.own(pool, volume.uid, kind);
     if (directory === undefined) return;
@@ -512,15 +532,16 @@ export class VolumeStore {
       await rename(directory, await this.directory(volume, 'removed'));
       await syncDirectory(pool);
     } catch (error) {
-      // A full ZFS deletes files, but renames none. The image goes first, and without it the rest is no volume.
+      // A full ZFS can delete files, but not rename them. Erasing in place is safe: the image is deleted first, and
+      // without it the rest does not count as a volume.
       if (isFull(error)) await this.erase(volume.pool, directory);
       else if (!isMissing(error)) throw error;
     }
-    await this.#removeRests(volume, ['removed']);
+    await this.#removeLeftovers(volume, ['removed']);
   }
 
-  async #removeRests({ uid, pool }: Pick<HostVolume, 'uid' | 'pool'>, rests: readonly PlaceKind[]): Promise<void> {
-    for (const rest of rests) {
+  async #removeLeftovers({ uid, pool }: Pick<HostVolume, 'uid' | 'pool'>, kinds: readonly PlaceKind[]): Promise<void> {
+    for (const rest of kinds) {
       const path = await this.reads.run(pool, () => this.#places.own(this.pool(pool), uid, rest));
       if (path !== undefined) await this.erase(pool, path);
     }

@@ -9,7 +9,10 @@ import { readCdroms, writeCdroms } from '../../microvm/cdroms-file.ts';
 import type { Layout } from '../../microvm/layout.ts';
 import type { VolumeDriver } from '../../storage/volume-driver.ts';
 
-/** The record of a drive during its change. It is no id, so a change that n3xd did not finish is made again. */
+/**
+ * Recorded for a drive while its image changes. It matches no image id, so a change that n3xd did not finish is
+ * repeated.
+ */
 const UNKNOWN = '';
 
 interface Host {
@@ -23,13 +26,16 @@ async function link({ layout, volumes }: Host, name: string, drive: number, imag
   if (image !== null) await replaceLink(path, await volumes.imagePath(image));
 }
 
-/** For a VM that is about to start. */
+/** Links the CD-ROM images of a VM that is about to start. */
 export async function loadCdroms(host: Host, name: string, cdroms: Cdroms): Promise<void> {
   for (const [drive, image] of cdroms.entries()) await link(host, name, drive, image);
   await writeCdroms(host.layout, name, cdroms);
 }
 
-/** For a running VM, even if its guest has locked the tray. Rejects with a `DriverFailure` or a system error. */
+/**
+ * Changes the CD-ROM images of a running VM, even if its guest has locked the tray. Rejects with a `DriverFailure` or a
+ * system error.
+ */
 export async function changeCdroms(host: Host, name: string, pid: number, cdroms: Cdroms): Promise<void> {
   const before = await readCdroms(host.layout, name);
   const stays = (drive: number): boolean => cdroms[drive] === (before[drive] ?? null);

@@ -1,4 +1,6 @@
-/** Makes the runners of image-based VMs, and what those find in their state directory at a start. */
+/**
+ * Makes the runners of image-based VMs, and prepares the files that a runner needs in its state directory at a start.
+ */
 import { inlineOf } from '@n3x/core/guest/flake-writer';
 import { commonMachine, pinnedMachine, type QemuFacts, qemuProblem } from '@n3x/core/model/host/qemu';
 import type { Boot } from '@n3x/core/model/vm/boot';
@@ -15,16 +17,19 @@ import type { HostProbes } from '../../host/host-probes.ts';
 import type { HostQemu } from '../../host/qemu.ts';
 import type { Layout } from '../../microvm/layout.ts';
 
-/** What such VMs need of their host. */
+/** What image-based VMs need of their host. */
 export interface MachineHost {
   readonly layout: Layout;
   readonly nix: Pick<Nix, 'add'>;
   readonly probes: Pick<HostProbes, 'kvm' | 'qemu'>;
-  /** Those of all hosts of the cluster. */
+  /** The QEMU facts of all hosts of the cluster. */
   readonly allQemus: () => readonly QemuFacts[];
 }
 
-/** Placement has checked this, but a host may have lost a program since. */
+/**
+ * Returns the host's QEMU, or throws `QemuMissing` if it cannot run the VM. Placement has checked this, but a host may
+ * have lost a program since.
+ */
 function qemuFor({ probes: { qemu } }: MachineHost, vm: DriverVm, boot: Boot): HostQemu {
   const problem = qemuProblem(qemu?.facts, boot, vm.identity);
   if (qemu !== undefined && problem === undefined) return qemu;
@@ -53,7 +58,10 @@ export async function makeRunner(host: MachineHost, vm: DriverVm, boot: Boot, si
   return { runner, pins: [], machineType };
 }
 
-/** Writes the host's programs and the seed. No process of the VM may be running. */
+/**
+ * Writes the list of the host's programs and the cloud-init seed into the VM's directory. No process of the VM may be
+ * running.
+ */
 export async function prepareStart(host: MachineHost, vm: DriverVm, boot: Boot): Promise<void> {
   const { layout, probes } = host;
   const { qemu, swtpm = '', firmwares } = qemuFor(host, vm, boot);
@@ -72,6 +80,6 @@ export async function prepareStart(host: MachineHost, vm: DriverVm, boot: Boot):
     await writeFile(path, text, { flag: 'wx', mode: 0o600 });
     await layout.own(path);
   }
-  // Last, because its owner can replace it.
+  // Hand the directory over last, because its owner can replace the files in it.
   await layout.own(seed);
 }

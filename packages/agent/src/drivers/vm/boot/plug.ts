@@ -25,8 +25,8 @@ export async function plugDisks(
       if (missing.length === 0) continue;
       if ((await findDisk(control, { pid }, pathOf(pid, `${volume.name}.img`))) === undefined) {
         // Unlike `blockdev-add`, this gives the drive the name by which copies and growth address it.
-        const said = await control.human(`drive_add 0 ${drive}`);
-        if (said !== 'OK') throw new Error(said);
+        const reply = await control.human(`drive_add 0 ${drive}`);
+        if (reply !== 'OK') throw new Error(reply);
       }
       for (const device of missing) await control.execute('device_add', device);
     }

@@ -1,6 +1,6 @@
 /**
- * Builds the runner of a VM that n3x describes. It writes the VM's flake, and fills in a template where it can. Only a
- * VM without a template is evaluated.
+ * Builds the runner of an inline VM (a generated NixOS VM). It writes the VM's flake, and where possible fills in a
+ * template: a shared runner with placeholders for the VM's values. Only a VM without a template is evaluated.
  */
 
 import { readPlaces } from '@n3x/core/guest/data-places';
@@ -25,11 +25,14 @@ import { mayReadOwnValues, Templates, type TemplatesContext, templateKey } from 
 
 /** Directory of the flake that n3x writes, in the VM's state directory. */
 export const DEFINITION = 'definition';
-/** The same for the flake of its template, if this VM was the one that built it. */
+/** Directory of the template's flake, if this VM was the one that built the template. */
 const TEMPLATE = 'template';
 /** The expression that fills in the template. */
 const FILLED = 'runner.nix';
-/** Templates that are filled in at a time. Each takes a moment and little memory, so they do not wait for builds. */
+/**
+ * Maximum number of templates that are filled in at a time. Each takes a moment and little memory, so they do not wait
+ * for builds.
+ */
 const FILLS = 4;
 
 /** Everything that building an inline VM needs. */
@@ -52,7 +55,7 @@ export class InlineBuilder {
     this.#templates = new Templates(context);
   }
 
-  /** Rejects with a `DriverFailure` or a system error. */
+  /** Builds the runner of a VM, and finds its resources. Rejects with a `DriverFailure` or a system error. */
   async make(vm: DriverVm, signal: AbortSignal): Promise<{ built: Built; resources: Evaluated }> {
     const { layout, nix, buildSlot } = this.#context;
     const resolve: Nix['resolve'] = (...args) => buildSlot(() => nix.resolve(...args), signal);
@@ -122,7 +125,8 @@ export class InlineBuilder {
       const runner = await this.#fill(vm.name, template, input, signal);
       return runner === undefined ? undefined : { runner, key };
     };
-    // A first build names no state version. Its template serves the later ones as long as the result is the same.
+    // A VM's first build names no state version. Later builds reuse its template if that resulted in the same state
+    // version.
     const first = templateKey(writeTemplate({ ...input, stateVersion: undefined }) ?? flake, salt);
     const key = templateKey(flake, salt);
     const earlier = first === key ? undefined : await this.#templates.find(first, signal);
@@ -131,7 +135,8 @@ export class InlineBuilder {
     const template = await this.#templates
       .provide(key, () => this.#buildTemplate(vm.name, flake, signal), signal)
       .catch((error: unknown) => {
-        // A module may agree with the true values and conflict with a placeholder. Else the VM's own error says more.
+        // A module may work with the real values but fail with a placeholder, so evaluate the VM on its own. If that
+        // fails too, its error says more.
         const mayBeModule = error instanceof DriverFailure && error.reason === 'BuildFailed' && !error.retriable;
         if (!mayBeModule || inlineOf(vm).modules.length === 0) throw error;
         return 'its modules cannot be evaluated with placeholder values';

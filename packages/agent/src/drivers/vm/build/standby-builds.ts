@@ -1,6 +1,7 @@
 /**
- * The runners that a standby host builds, because it must not copy them from an agent, or that a commit will need. Each VM has a directory below
- * `.standby` in the state directory, with the log of its build and the result. The roots belong to the standby driver.
+ * Builds runners in advance: those that a standby host must not copy from an agent, and those that a commit will need.
+ * Each VM has a directory below `.standby` in the state directory, with the log of its build and the result. The
+ * standby driver owns the garbage collection roots.
  */
 
 import { join } from 'node:path';
@@ -17,11 +18,13 @@ import { Layout } from '../../microvm/layout.ts';
 import type { MadeRunner } from './vm-builder.ts';
 
 const FILE = 'result.json';
-/** `claimed`: the runner in the log that this one stands for. */
+/** `claimed` is the runner that the cluster's log names, and that this host's own build replaces. */
 const resultSchema = z.object({ claimed: z.string(), built: builtSchema, resources: evaluatedSchema.exactOptional() });
-/** Time in ms for which a build that is not held keeps its directory. The next attempt and the user may need it. */
+/**
+ * Time in ms for which a build that is no longer held keeps its directory. The next attempt and the user may need it.
+ */
 const KEEP_MS = 3_600_000;
-/** No guest has ever run in these directories. */
+/** Tells `Layout.remove` to delete all files. That is safe, because no guest has ever run in these directories. */
 const EVERYTHING = ['.'];
 
 /** What these builds need. */
@@ -44,7 +47,10 @@ export class StandbyBuilds {
     this.#options = options;
   }
 
-  /** Returns the store path of this host's own runner in place of `claimed`. `hold` gets it while it still has a root. */
+  /**
+   * Builds this host's own runner in place of `claimed`, and returns its store path. `hold` is called with it while it
+   * still has a garbage collection root.
+   */
   async build(
     vm: DriverVm,
     claimed: string,
@@ -63,13 +69,13 @@ export class StandbyBuilds {
     }
   }
 
-  /** The result of that, if it is still in the store. */
+  /** Returns the result of an earlier {@link build} for `claimed`, if it is still in the store. */
   async find(name: string, claimed: string): Promise<MadeRunner | undefined> {
     const result = await this.#read(name);
     return result?.claimed === claimed && (await exists(`${result.built.runner}/bin/microvm-run`)) ? result : undefined;
   }
 
-  /** The runner in the log that a held one stands for. */
+  /** Returns the runner in the cluster's log that this host's `runner` replaces, or else `runner` itself. */
   async standsFor(name: string, runner: string): Promise<string> {
     const result = await this.#read(name);
     return result?.built.runner === runner ? result.claimed : runner;
@@ -86,7 +92,7 @@ export class StandbyBuilds {
     if ((await this.layout.names()).includes(name)) await this.layout.remove(name, EVERYTHING);
   }
 
-  /** Forgets the builds of other VMs that have not changed for `ageMs`. */
+  /** Forgets the builds that `isKept` does not want and that have not changed for `ageMs`. */
   async keepOnly(isKept: (name: string) => boolean, ageMs = KEEP_MS): Promise<void> {
     for (const name of await this.layout.names()) {
       if (isKept(name) || Math.abs(Date.now() - (await stat(this.layout.directory(name))).mtimeMs) < ageMs) continue;

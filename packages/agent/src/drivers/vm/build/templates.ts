@@ -1,6 +1,7 @@
 /**
- * The templates of runners that this host can use (`@n3x/core/guest/template`). A template is known by the hash of its
- * flake. Each runner refers to its template, so a template lives as long as a VM uses it, and travels with its runners.
+ * Finds and caches the templates that this host can use. A template is a runner with placeholders for a VM's values
+ * (`@n3x/core/guest/template`), identified by the hash of its flake. Each runner refers to its template, so a template
+ * lives as long as a VM uses it, and is copied with its runners.
  */
 import { createHash, randomInt } from 'node:crypto';
 import { join } from 'node:path';
@@ -17,7 +18,9 @@ import { readNotes } from '../../microvm/runner.ts';
 const REMEMBERED = 1024;
 /** Maximum number of runners of other hosts that are asked for, before a template is built instead. */
 const ASKED = 2;
-/** Maximum number of entries of a module's source that are searched. A larger source counts as one that reads the values. */
+/**
+ * Maximum number of entries of a module's source that are searched. A larger source is assumed to read its VM's values.
+ */
 const SEARCHED = 5000;
 
 /** A template, or the reason why the modules allow none. */
@@ -79,7 +82,7 @@ export class Templates {
     const from = async (runner: string) =>
       this.#remember(key, await readTemplate(await readlink(join(runner, TEMPLATE_LINK))));
     for (const { runner } of made) if (await exists(join(runner, TEMPLATE_LINK))) return await from(runner);
-    // Many hosts may want it at the same time, and must not all ask the same one.
+    // Start at a random runner, so that hosts that want the template at the same time do not all ask the same host.
     const first = randomInt(Math.max(1, made.length - ASKED + 1));
     for (const { name, runner } of made.slice(first, first + ASKED)) {
       if (await this.#context.fetchPath(name, runner, signal)) return await from(runner);
@@ -124,7 +127,10 @@ export async function readTemplate(path: string): Promise<TemplateOrReason> {
   return { path, files, notes, system: await readlink(join(path, SYSTEM_LINK)) };
 }
 
-/** Whether a Nix file in the source of a module's flake may read values of its VM. */
+/**
+ * Whether a Nix file in the source of a module's flake may read values of its VM, for which a template has only
+ * placeholders.
+ */
 export async function mayReadOwnValues(source: string): Promise<boolean> {
   let count = 0;
   for await (const entry of await opendir(source, { recursive: true })) {

@@ -22,11 +22,14 @@ import { DEFINITION, flakeAt, InlineBuilder, type InlineContext } from './inline
 /** Everything that building needs. */
 export interface BuilderContext extends InlineContext {
   readonly journal: Pick<JournalPort, 'log'>;
-  /** What this host has built in place of a runner, as a standby host. */
+  /** Returns what this host has built as a standby host in place of `runner`. */
   readonly standbyBuild: (vm: string, runner: string) => Promise<MadeRunner | undefined>;
 }
 
-/** A new or existing runner. A new one has a root in the VM's directory for builds, which the caller removes. */
+/**
+ * A new or existing runner. A new one has a garbage collection root in the VM's directory for builds, which the caller
+ * removes.
+ */
 export interface MadeRunner {
   readonly built: Built;
   readonly resources?: Evaluated;
@@ -51,15 +54,15 @@ export class VmBuilder {
     const { made } = vm;
     const isHere = made !== undefined && (await this.obtain(vm.name, made.runner, signal));
     if (isHere && !(await isForOtherSystem(made.runner, this.#context.system))) {
-      await this.#nameFlake(vm);
+      await this.#writeFlakeFile(vm);
       return { built: asBuilt(made), ...(made.evaluated === undefined ? {} : { resources: made.evaluated }) };
     }
     await BuildLog.rotate(this.#context.layout.path(vm.name, BUILD_LOG));
     const before = made ?? vm.claimed;
     if (before === undefined)
-      return await this.#build(vm, vm.flakePin && (await this.#usable(vm.name, vm.flakePin, signal)), signal);
-    const again = (await this.#ofStandby(vm, before)) ?? (await this.#again(vm, before, signal));
-    await this.#nameFlake(vm);
+      return await this.#build(vm, vm.flakePin && (await this.#usablePin(vm.name, vm.flakePin, signal)), signal);
+    const again = (await this.#fromStandbyBuild(vm, before)) ?? (await this.#rebuild(vm, before, signal));
+    await this.#writeFlakeFile(vm);
     if (again.built.runner !== before.runner) {
       const fields = { vm: vm.name, before: before.runner, now: again.built.runner };
       this.#context.journal.log('warn', 'microvm.builtDifferently', fields);
@@ -81,14 +84,17 @@ export class VmBuilder {
     );
   }
 
-  /** For a runner that was built elsewhere. The `microvm` command gives up at a VM without the file `flake`. */
-  async #nameFlake({ name, spec: { source } }: DriverVm): Promise<void> {
+  /**
+   * Writes the file `flake` for a runner that was built elsewhere. The `microvm` command fails on a VM without that
+   * file.
+   */
+  async #writeFlakeFile({ name, spec: { source } }: DriverVm): Promise<void> {
     const { layout } = this.#context;
     const ref = source.kind === 'flake' ? source.ref : flakeAt(layout.path(name, DEFINITION));
     await layout.writeFile(name, 'flake', `${ref}\n`);
   }
 
-  async #ofStandby(vm: DriverVm, before: Built): Promise<MadeRunner | undefined> {
+  async #fromStandbyBuild(vm: DriverVm, before: Built): Promise<MadeRunner | undefined> {
     const own = await this.#context.standbyBuild(vm.name, before.runner);
     // Newer sources may have given the same runner since.
     const vouched = before.pins.filter(({ agentId }) => agentId === undefined);
@@ -96,13 +102,13 @@ export class VmBuilder {
   }
 
   /** Repeats an earlier build from the same sources. */
-  async #again(vm: DriverVm, made: Built, signal: AbortSignal): Promise<MadeRunner> {
+  async #rebuild(vm: DriverVm, made: Built, signal: AbortSignal): Promise<MadeRunner> {
     const { source } = vm.spec;
     if (source.kind === 'inline') return await this.#build(vm, undefined, signal);
     const pin = made.pins.find(({ ref }) => ref === source.ref);
     if (pin?.agentId !== undefined)
       return await this.#build(vm, await confirmSource(this.#context, vm, source.ref, pin, signal), signal);
-    const usable = pin === undefined ? undefined : await this.#usable(vm.name, pin, signal);
+    const usable = pin === undefined ? undefined : await this.#usablePin(vm.name, pin, signal);
     if (usable === undefined) throw lostSource(vm.name, source.ref);
     try {
       return await this.#build(vm, usable, signal);
@@ -113,7 +119,7 @@ export class VmBuilder {
   }
 
   /** The pin in a form that this host can use. Its source is copied from another host, so that it needs no uplink. */
-  async #usable(name: string, pin: Pin, signal: AbortSignal): Promise<Pin | undefined> {
+  async #usablePin(name: string, pin: Pin, signal: AbortSignal): Promise<Pin | undefined> {
     const source = storedSource(pin);
     const { sources, fetchPath } = this.#context;
     if (source !== undefined && (await sources.hold(source, () => fetchPath(name, source, signal)))) return pin;

@@ -1,6 +1,6 @@
 /**
- * The console of a VM on its way to n3xd. A process next to the VM forwards each byte as it arrives, so that a login
- * prompt appears before its line ends. It also keeps a log of limited size, whether or not n3xd runs.
+ * Captures the console of a VM for n3xd. A helper process next to the VM forwards each byte as it arrives, so that a
+ * login prompt appears before its line ends. The helper also keeps a log of limited size, whether or not n3xd runs.
  */
 import { constants, open as openDescriptor, type Stats } from 'node:fs';
 import { Socket } from 'node:net';
@@ -34,7 +34,10 @@ export function withConsole(directory: string, program: string): [string, ...str
   return [...CONSOLE, join(directory, CONSOLE_OUTPUT), KEEP, program];
 }
 
-/** Call it before each start. Moves the last log aside, so that old output is not taken for new, and removes refused files. */
+/**
+ * Call this before each start. Moves the last log aside, so that old output is not taken for new. Removes a log that is
+ * not a regular file, and an input that is not a pipe.
+ */
 export async function beginConsole(directory: string): Promise<void> {
   const path = join(directory, CONSOLE_LOG);
   const log = await unlessMissing(lstat(path));
@@ -49,7 +52,10 @@ function isPipe(found: Stats): boolean {
   return found.isFIFO() && found.nlink === 1;
 }
 
-/** Opens the console's input, and returns its descriptor. Rejects with `FileRefused` if it is no pipe, or with a system error. */
+/**
+ * Opens the console's input, and returns its descriptor. Rejects with `FileRefused` if it is not a pipe, or with a
+ * system error.
+ */
 export async function openInputPipe(directory: string, flags = 0): Promise<number> {
   const path = join(directory, CONSOLE_INPUT);
   await using place = await open(path, O_PATH | constants.O_NOFOLLOW);
@@ -91,7 +97,10 @@ async function hasOpen(pid: number, fd: number, directory: string, file: string)
   }
 }
 
-/** The end of a kept console, starting at `begin` if that is within reach. Empty if its file is refused. */
+/**
+ * Returns the end of the console's log, from the offset `begin` unless that is too far back. Empty if the file is
+ * refused as unsafe.
+ */
 export async function consoleEnd(directory: string, begin: number): Promise<string> {
   const path = join(directory, CONSOLE_LOG);
   const size = await fileSize(path);

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
 import { hasCode } from '../../../base/files.ts';
 import { connectOwned } from '../../../base/owned-socket.ts';
-import { valuesOf } from '../../qmp/process-arguments.ts';
+import { flagValues } from '../../qmp/process-arguments.ts';
 
 /**
  * Connects to the screen of the VM `name`, whose process runs in `directory`. Rejects with `N3X_UNREACHABLE` while QEMU
@@ -12,7 +12,7 @@ import { valuesOf } from '../../qmp/process-arguments.ts';
  */
 export async function connectScreen(name: string, directory: string, pid: number): Promise<Socket> {
   try {
-    const [display = ''] = await valuesOf(pid, '-vnc');
+    const [display = ''] = await flagValues(pid, '-vnc');
     const file = /^unix:([^/,]+)(?:,|$)/.exec(display)?.[1];
     // The runner is a script before it becomes QEMU.
     if (file !== undefined) return await connectOwned({ path: join(directory, file), pid });

@@ -21,13 +21,16 @@ import { MIB, type Sending } from './sending.ts';
 const POLL_MS = 100;
 /** The disks count as in step with this many bytes left. The guest's pause includes them. */
 const BACKLOG_BYTES = 8 * MIB;
-/** Time in ms without a new low of the backlog: until the guest's writes must wait for the target, and until the move fails. */
+/**
+ * Time in ms without a new low of the backlog, after which the guest's writes must wait for the target (`BRAKE_MS`), or
+ * the move fails (`STUCK_MS`).
+ */
 const BRAKE_MS = 5_000;
 const STUCK_MS = 60_000;
 
 type Disk = HostVolume & Drive & { readonly id: string };
 
-/** The jobs of one move. `removeMirrors` removes them. */
+/** The QEMU mirror jobs of one move. `removeMirrors` removes them. */
 export class DiskSender {
   readonly #sending: Sending;
   readonly #qemu: Qmp;
@@ -42,7 +45,10 @@ export class DiskSender {
     this.#disks = drives.map((drive, at) => ({ ...drive, id: `${PREFIX}${at}` }));
   }
 
-  /** Resolves when the target is in step. It compares its copies of the `based` volumes, which may have most of the data already. */
+  /**
+   * Copies the disks, and resolves when the target has caught up. The target may already have most of the `based`
+   * volumes, so those are compared instead of sent in full.
+   */
   async copy(based: readonly string[]): Promise<void> {
     const qemu = this.#qemu;
     const peer = this.#peer;
@@ -55,13 +61,14 @@ export class DiskSender {
     }
     peer.patienceMs = PATIENCE_MS.long;
     const similar = based.flatMap((uid) => this.#disks.find((one) => one.uid === uid) ?? []);
-    // A paused job notes each write. So it later repairs whatever the comparison has read too early.
+    // A paused job still records each write. So it later resends whatever changes after the comparison has read it.
     for (const disk of similar) {
       await this.#mirror(disk, 'none');
       await qemu.execute('job-pause', { id: disk.id });
     }
     const lift = this.#sending.session.limit(STUCK_MS, 'QEMU does not pause the copy of its disks');
-    while ((await ownJobs(qemu)).some(({ status }) => status !== 'paused' && status !== 'standby')) await this.#rest();
+    while ((await ownJobs(qemu)).some(({ status }) => status !== 'paused' && status !== 'standby'))
+      await this.#pollDelay();
     lift();
     peer.say({ word: 'compare' });
     for (const disk of similar) await this.#sending.session.within(this.#compare(disk));
@@ -78,18 +85,18 @@ export class DiskSender {
     if ((await this.#inspect()).leftBytes > 4 * BACKLOG_BYTES) await this.#brake();
   }
 
-  /** Sends the rest of a paused guest. */
+  /** Sends the remaining data and detaches the jobs. The guest must be paused. */
   async finish(): Promise<void> {
     if (this.#disks.length > 0) await detachMirrors(this.#qemu, this.#disks.length);
   }
 
-  #rest(): Promise<void> {
+  #pollDelay(): Promise<void> {
     return pause(POLL_MS, this.#sending.session.signal);
   }
 
   async #mirror({ id, device, bytes }: Disk, sync: 'none' | 'full'): Promise<void> {
     const share = bytes / this.#disks.reduce((sum, one) => sum + one.bytes, 0);
-    // The small unit costs memory. So only QEMU 10 gets it, which could otherwise crash under the brake.
+    // The small granularity costs memory. So only QEMU 10 gets it, which could otherwise crash in write-blocking mode.
     const { qemu } = await this.#qemu.execute('query-version');
     await this.#qemu.execute('blockdev-mirror', {
       ...(qemu.major === NEEDS_GRANULARITY && sync === 'full' && { granularity: GRANULARITY }),
@@ -133,7 +140,7 @@ export class DiskSender {
     const wholeBytes = this.#disks.reduce((sum, { bytes }) => sum + bytes, 0);
     let best = { doneBytes: 0, leftBytes: wholeBytes, atMs: performance.now() };
     for (;;) {
-      await this.#rest();
+      await this.#pollDelay();
       const { isReady, doneBytes, leftBytes } = await this.#inspect();
       if (isReady && leftBytes <= BACKLOG_BYTES) return;
       this.#sending.tell('disks', doneBytes, doneBytes + leftBytes);

@@ -1,11 +1,11 @@
 /**
- * The words between the two daemons of a live migration, in their order:
+ * The control messages ("words") between the two daemons of a live migration, in their order:
  *
  *     target   ready      its QEMU waits, with these CPU features and this store disk. The `based` volumes have begun as snapshots
- *     source   compare    QEMU notes all writes from now on, so those may be brought up to date
+ *     source   compare    QEMU records all writes from now on, so the `based` volumes may be brought up to date
  *     target   compared
- *     source   memory     the disks are in step, and the memory follows
- *     source   letGo      everything is sent, and only the log can let the guest go on here
+ *     source   memory     the disks have caught up, and the memory follows
+ *     source   letGo      everything is sent, and only the cluster's log can resume the guest on the source
  */
 
 import type { Duplex } from 'node:stream';
@@ -15,7 +15,7 @@ import { framed, parse } from '../../storage/copy/copy-frames.ts';
 import { KIND } from '../../storage/copy/range-frames.ts';
 import type { Session } from './session.ts';
 
-const wordSchema = z.object({
+const messageSchema = z.object({
   word: z.enum(['beat', 'failed', 'ready', 'compare', 'compared', 'memory', 'letGo']),
   features: z.record(z.string(), z.number()).default({}),
   storeDisk: z.string().default(''),
@@ -23,11 +23,14 @@ const wordSchema = z.object({
   pausedMs: z.number().min(0).max(3_600_000).default(0),
   problem: z.string().default(''),
 });
-type Word = z.infer<typeof wordSchema>;
+type PeerMessage = z.infer<typeof messageSchema>;
 
-const WORD_BYTES = 16_384;
+const MESSAGE_BYTES_MAX = 16_384;
 const BEAT_MS = 250;
-/** Silence in ms that ends a move: while the guest may have to wait for the other host, and otherwise. */
+/**
+ * Time in ms without a message that ends a move: `short` while the guest may have to wait for the other host, and
+ * `long` otherwise.
+ */
 export const PATIENCE_MS = { short: 2_000, long: 15_000 } as const;
 
 /** The other daemon. Its failure or its silence ends the session. */
@@ -35,8 +38,11 @@ export class Peer {
   patienceMs: number = PATIENCE_MS.long;
   readonly #link: Duplex;
   readonly #session: Session;
-  readonly #heard = new Map<Word['word'], PromiseWithResolvers<Word>>();
-  /** Counted in beats, so that a stall of this process is not held against the other. */
+  readonly #heard = new Map<PeerMessage['word'], PromiseWithResolvers<PeerMessage>>();
+  /**
+   * Counted in heartbeats instead of by the clock, so that a stall of this process does not count as the peer's
+   * silence.
+   */
   #silentMs = 0;
 
   constructor(link: Duplex, name: string, session: Session) {
@@ -57,25 +63,25 @@ export class Peer {
       .then(() => session.end(`its link to ${name} broke`));
   }
 
-  say(word: z.input<typeof wordSchema>): void {
+  say(word: z.input<typeof messageSchema>): void {
     if (this.#link.writable) this.#link.write(framed(KIND.live, Buffer.from(JSON.stringify(word))));
   }
 
-  /** Rejects when the session ends first. */
-  hear(word: Word['word']): Promise<Word> {
+  /** Waits for a message of this kind. Rejects when the session ends first. */
+  hear(word: PeerMessage['word']): Promise<PeerMessage> {
     return this.#session.within(this.#slot(word).promise);
   }
 
-  #slot(word: Word['word']): PromiseWithResolvers<Word> {
-    const slot = this.#heard.get(word) ?? Promise.withResolvers<Word>();
+  #slot(word: PeerMessage['word']): PromiseWithResolvers<PeerMessage> {
+    const slot = this.#heard.get(word) ?? Promise.withResolvers<PeerMessage>();
     this.#heard.set(word, slot);
     return slot;
   }
 
   async #listen(name: string): Promise<void> {
-    const channel = new CopyChannel(this.#link, WORD_BYTES);
+    const channel = new CopyChannel(this.#link, MESSAGE_BYTES_MAX);
     for (let payload = await channel.next(); payload !== undefined; payload = await channel.next()) {
-      const heard = parse(wordSchema, payload.subarray(1));
+      const heard = parse(messageSchema, payload.subarray(1));
       this.#silentMs = 0;
       if (heard.word === 'failed') this.#session.end(`${name} says: ${heard.problem}`);
       else this.#slot(heard.word).resolve(heard);

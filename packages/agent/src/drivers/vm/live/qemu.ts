@@ -40,12 +40,15 @@ export interface Drive {
   readonly bytes: number;
 }
 
-/** Whether QEMU has a volume as a drive. The state of a TPM goes with the memory. */
+/** Whether QEMU has a volume as a drive. The state of a TPM is migrated with the memory instead. */
 export function isDrive({ name }: { readonly name: string }): boolean {
   return name !== TPM_VOLUME.name;
 }
 
-/** Connects to the second control socket. With a session, each ends with the other. Rejects when QEMU ends or is silent. */
+/**
+ * Connects to QEMU's second control socket. With a session, the end of either ends the other. Rejects when QEMU ends or
+ * is silent.
+ */
 export async function openMoveSocket({ pid }: Guest, session?: Session): Promise<Qmp> {
   const signal = AbortSignal.any([
     AbortSignal.timeout(session ? START_MS : ANSWER_MS),
@@ -70,7 +73,7 @@ export async function enableCapabilities(qemu: Qmp, ...names: readonly string[])
   await qemu.execute('migrate-set-capabilities', { capabilities });
 }
 
-/** Polls the migration until `isDone`. Rejects when that does, or when the connection ends. */
+/** Polls the migration until `isDone` returns true. Rejects when `isDone` throws, or when the connection ends. */
 export async function pollMigration(
   qemu: Qmp,
   isDone: (migration: Migration) => boolean | Promise<boolean>,
@@ -79,7 +82,7 @@ export async function pollMigration(
   for (;;) {
     const migration = await qemu.execute('query-migrate');
     if (await isDone(migration)) return migration;
-    // The next question meets any lasting error.
+    // Errors can be ignored here, because a lasting one also fails the next query.
     await qemu.event(undefined, pauseMs).catch(() => undefined);
   }
 }
@@ -125,7 +128,10 @@ export async function drivesToCopy<T extends Pick<AttachedVolume, 'name' | 'mirr
   return found.filter(({ mirror }) => mirror === undefined);
 }
 
-/** Lets the guest execute, and tells the switches where it is. Returns the time of that by `performance.now()`. */
+/**
+ * Resumes the guest, and announces its location to the network's switches. Returns the time of the resume by
+ * `performance.now()`.
+ */
 export async function resumeMoved(qemu: Qmp): Promise<number> {
   // A guest that crashed at the end of its move arrives in that state.
   if (!isCrash(await qemu.runState())) await qemu.execute('cont');

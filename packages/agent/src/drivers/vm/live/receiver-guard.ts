@@ -1,15 +1,18 @@
-/** A process that kills a receiver when n3xd dies or hangs. See receiver-guard.sh. */
+/**
+ * Starts a guard process that kills the receiving QEMU of a live migration when n3xd dies or hangs. See
+ * receiver-guard.sh.
+ */
 
 import { execPiped } from '../../../base/exec.ts';
 import { inlineScript } from '../../../base/inline-script.ts';
 import type { Guest, Session } from './session.ts';
 
 const SCRIPT = inlineScript(new URL('./receiver-guard.sh', import.meta.url));
-/** By then the source has given up. */
+/** Time without a heartbeat after which the guard kills QEMU. By then the source has given up. */
 const SILENCE_SECONDS = 20;
 const BEAT_MS = 2_000;
 
-/** Starts the guard. It ends with the session, or when the result is called. */
+/** Starts the guard. It ends with the session, or when the returned function is called. */
 export function guardReceiver({ pid }: Guest, session: Session, silenceSeconds = SILENCE_SECONDS): () => void {
   const child = execPiped([...SCRIPT, String(silenceSeconds), String(pid)]);
   child.on('error', (error) => session.end(error));

@@ -29,7 +29,7 @@ import { storeDiskHash } from './store-disk.ts';
 
 const DISKS_SOCKET = 'receive-disks.sock';
 const MEMORY_SOCKET = 'receive-memory.sock';
-/** Time limits in ms: for the source to accept a link, and for the work after it has let go. */
+/** Time limits in ms: for the source to accept a link, and for the work after the source has released the guest. */
 const DIAL_MS = 20_000;
 const FINISH_MS = 20_000;
 /** Time in ms between two syncs of a copy. The last one is part of the guest's pause, and must find little to do. */
@@ -49,7 +49,7 @@ export interface ReceiveOrder {
 
 async function dialOnce({ guest, source }: ReceiveOrder, session: Session, purpose: string): Promise<Duplex> {
   const { duplex } = await source.open();
-  // The last word needs a moment.
+  // Close after a delay, so that the last message can still be sent.
   session.own(() => setTimeout(() => duplex.destroy(), 250).unref());
   const channel = new CopyChannel(duplex, MAX_QUESTION_BYTES);
   await channel.send(encode('live', { vm: guest.name, move: session.transfer.move, purpose }));
@@ -59,7 +59,10 @@ async function dialOnce({ guest, source }: ReceiveOrder, session: Session, purpo
   return channel.release();
 }
 
-/** The source accepts no link before it has applied the same entry. */
+/**
+ * Opens a link to the source, and retries until the time limit. The source accepts no link before it has applied the
+ * same log entry.
+ */
 async function dial(order: ReceiveOrder, session: Session, purpose: string): Promise<Duplex> {
   let lastError: unknown = 'it does not answer';
   const timer = setTimeout(
@@ -106,7 +109,7 @@ async function keepSynced({ image }: IncomingCopy, session: Session, last: Abort
   }
 }
 
-/** Resolves when the guest is whole here, and its source has let go. The guest stays paused. */
+/** Receives a guest. Resolves when all of it is here, and the source has released it. The guest stays paused. */
 export async function receive(order: ReceiveOrder, session: Session): Promise<void> {
   const { guest, copies } = order;
   const join = async (link: Duplex, socket: string): Promise<void> =>
@@ -146,27 +149,28 @@ export async function receive(order: ReceiveOrder, session: Session): Promise<vo
   });
   await peer.hear('compare');
   for (const copy of based) await session.within(compare(order, session, copy));
-  // Only the hand-over makes a copy count. So its record need not wait, and is no part of the pause.
-  const isPrepared = session.limit(600_000, 'its pool or its network does not answer');
+  // A copy only counts after the hand-over. So it can be recorded as complete now, outside of the guest's pause.
+  const cancelPrepareLimit = session.limit(600_000, 'its pool or its network does not answer');
   for (const { image } of copies) await session.within(image.finish());
   await session.within(order.prepare());
-  isPrepared();
+  cancelPrepareLimit();
   peer.say({ word: 'compared' });
 
-  // A newer QEMU does nothing else from this connection until its first bytes, so the disks must come before it.
+  // Once the memory link is connected, a newer QEMU does nothing else until the first bytes arrive. So connect it only
+  // after the disks are copied.
   await peer.hear('memory');
   await join(memory, MEMORY_SOCKET);
   const { pausedMs } = await peer.hear('letGo');
   session.pausedAtMs = performance.now() - pausedMs;
-  const isFinished = session.limit(FINISH_MS, 'its copies did not reach the disk in time');
+  const cancelFinishLimit = session.limit(FINISH_MS, 'its copies did not reach the disk in time');
   await pollMigration(qemu, reaches('completed'), 5);
   await qemu.execute('nbd-server-stop');
   last.abort();
   await session.within(synced);
   endGuard();
-  // The guard may have struck while this process stood still.
+  // Check that QEMU is alive: the guard may have killed it while this process was stalled.
   await qemu.runState();
-  isFinished();
+  cancelFinishLimit();
   session.signal.throwIfAborted();
   session.tell({ phase: 'whole' });
 }

@@ -24,7 +24,7 @@ function pump(from: Duplex, to: Duplex, end: () => void): void {
     batch = spare.pop() ?? Buffer.allocUnsafe(BATCH_BYTES);
     length = 0;
   };
-  // The reader uses the bytes of a piece again.
+  // The source reuses its buffer after the event, so copy the bytes.
   from.on('data', (piece: Uint8Array) => {
     for (let at = 0; at < piece.length; ) {
       if (length === 0) setImmediate(flush);
@@ -44,9 +44,10 @@ function pump(from: Duplex, to: Duplex, end: () => void): void {
 }
 
 /**
- * Takes over a socket that a server has accepted with `pauseOnConnect`. The bytes of the result's `data` events are valid only
- * during the event. A new buffer for each read would keep V8 collecting the whole heap. Node's servers lack the option
- * `onread`, so this needs the socket's handle, and changes nothing without one.
+ * Rewraps a socket so that all reads use one buffer, because a new buffer for each read would keep V8 collecting the
+ * whole heap. The bytes of the result's `data` events are valid only during the event. A server must have accepted the
+ * socket with `pauseOnConnect`. Node's servers lack the option `onread`, so this takes over the socket's handle, and
+ * changes nothing without one.
  */
 export function withOneBuffer(accepted: Socket): Socket {
   if (!('_handle' in accepted)) return accepted;

@@ -25,13 +25,18 @@ import { storeDiskHash } from './store-disk.ts';
 const READY_MS = 600_000;
 const STUCK_MS = 30_000;
 const PAUSE_MS = 10_000;
-/** Time in ms that the last memory may take. It rises each time that the guest's size has been sent. Then the move fails. */
+/**
+ * The allowed downtime in ms for sending the last memory. The next entry applies each time that the guest's memory size
+ * has been sent. After the last entry, the move fails.
+ */
 const DOWNTIMES_MS = [50, 200, 500, 1_000, 1_000, 1_000] as const;
 /** QEMU's own limit is 128 MiB per second. */
 const UNLIMITED_MIB = 1_048_576;
 const ENDED = ['none', 'completed', 'failed', 'cancelled'];
 
-/** QEMU accepts a smaller CPU, and the guest crashes later. */
+/**
+ * Throws if the target's CPU lacks features of the guest's. QEMU would accept that, and the guest would crash later.
+ */
 function refuseSmallerCpu(own: Record<string, number>, theirs: Record<string, number>, to: string): void {
   for (const [place, bits] of Object.entries(own)) {
     const missing = (bits & ~(theirs[place] ?? 0)) >>> 0;
@@ -42,13 +47,16 @@ function refuseSmallerCpu(own: Record<string, number>, theirs: Record<string, nu
   }
 }
 
-/** A cancelled migration forgets why the guest stood still before its last step. So it must not get that far. */
-async function refuseStandstill(qemu: Qmp, ...allowed: readonly string[]): Promise<void> {
+/**
+ * Throws unless the guest runs or is in an `allowed` state. A migration that is cancelled in its last step forgets why
+ * the guest had stopped, so it must not get that far.
+ */
+async function requireRunning(qemu: Qmp, ...allowed: readonly string[]): Promise<void> {
   const state = await qemu.runState();
   if (state !== 'running' && !allowed.includes(state)) throw new Error(`its guest is not running (${state})`);
 }
 
-/** Resolves when QEMU has paused the guest for the rest. */
+/** Sends the guest's memory. Resolves when QEMU has paused the guest to send the remainder. */
 async function sendMemory(sending: Sending, qemu: Qmp, disks: DiskSender): Promise<void> {
   await enableCapabilities(qemu, 'pause-before-switchover', 'auto-converge');
   await qemu.execute('migrate-set-parameters', {
@@ -58,15 +66,15 @@ async function sendMemory(sending: Sending, qemu: Qmp, disks: DiskSender): Promi
     'cpu-throttle-increment': 20,
   });
   const uri = `unix:${await sending.offer('memory')}`;
-  // The target repeats a write for which this host has no room.
-  await refuseStandstill(qemu, 'io-error');
+  // A guest that has stopped because this host's pool is full may move: the target repeats the failed write.
+  await requireRunning(qemu, 'io-error');
   await qemu.execute('migrate', { uri });
   let sentBytes = 0;
   let sentAtMs = performance.now();
   let polledAtMs = 0;
   await pollMigration(qemu, async (migration) => {
     if (reaches('pre-switchover')(migration)) return true;
-    await refuseStandstill(qemu, 'io-error', 'finish-migrate');
+    await requireRunning(qemu, 'io-error', 'finish-migrate');
     const nowMs = performance.now();
     if (nowMs - sentAtMs > STUCK_MS)
       throw new Error(`${sending.order.to} has stopped receiving the memory of the guest`);
@@ -90,20 +98,23 @@ async function sendMemory(sending: Sending, qemu: Qmp, disks: DiskSender): Promi
   });
 }
 
-/** Resolves when the source has let go. After a rejection it has not, and never will. */
+/**
+ * Sends a guest. Resolves when the source has released it to the target. After a rejection it has not, and never will.
+ */
 export async function send(sending: Sending): Promise<void> {
   const { session, order } = sending;
-  // The guard of a snapshot keeps that socket until it has let the guest go on.
+  // End the guest's views. This also waits for a snapshot's guard, which holds the control socket until it has resumed
+  // the guest.
   await session.within(withControl({ ...order.guest, hypervisor: 'qemu' }, (control) => endViews(control)));
   const qemu = await openMoveSocket(order.guest, session);
-  await refuseStandstill(qemu);
+  await requireRunning(qemu);
   const drives = await drivesToCopy(qemu, order.volumes);
 
-  const isReady = session.limit(READY_MS, `${order.to} did not get ready`);
+  const cancelReadyLimit = session.limit(READY_MS, `${order.to} did not get ready`);
   const peer = new Peer(await sending.link('words'), order.to, session);
   const ownDisk = await session.within(storeDiskHash(await storeDiskOf(qemu), session.signal));
   const { features, based, storeDisk } = await peer.hear('ready');
-  isReady();
+  cancelReadyLimit();
   refuseSmallerCpu(await cpuFeatures(qemu), features, order.to);
   if (storeDisk !== ownDisk)
     throw new Error(`${order.to} has another build of its store disk: migrate it offline with --cold`);
@@ -123,7 +134,10 @@ export async function send(sending: Sending): Promise<void> {
   peer.say({ word: 'letGo', pausedMs });
 }
 
-/** Undoes all that any sender has done, and lets the guest go on. Its links must be closed, or QEMU may wait for them. */
+/**
+ * Undoes all that any sender has done, and resumes the guest here. The sender's links must be closed, or QEMU may wait
+ * for them.
+ */
 export async function takeBack(guest: Guest): Promise<void> {
   using qemu = await openMoveSocket(guest);
   await qemu.execute('migrate_cancel');
@@ -135,6 +149,6 @@ export async function takeBack(guest: Guest): Promise<void> {
   // A move causes this state only while it removes its jobs.
   const isPausedByHand = (await qemu.runState()) === 'paused' && (await ownJobs(qemu)).length === 0;
   if (!isPausedByHand) await resumeMoved(qemu);
-  // The note of the transfer also covers the pause.
+  // The pause needs no record of its own, because the record of the transfer covers it.
   await removeMirrors({ ...guest, hypervisor: 'qemu', note: () => Promise.resolve() });
 }

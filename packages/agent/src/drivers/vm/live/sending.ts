@@ -34,7 +34,7 @@ export interface SendOrder {
   own(path: string): Promise<void>;
 }
 
-/** An order at work, with the links that its target opens. */
+/** One send in progress: its order, and the links that the target opens for it. */
 export class Sending {
   readonly order: SendOrder;
   readonly session: Session;
@@ -49,13 +49,16 @@ export class Sending {
     this.#links = new Map(['words', 'memory', ...ofDisks].map((purpose) => [purpose, Promise.withResolvers<Duplex>()]));
   }
 
-  /** What takes the link for a purpose. Each is taken once. */
+  /**
+   * Returns the handler for the target's link with this purpose. Undefined if the purpose is unknown or already taken,
+   * or the session has ended.
+   */
   linkTaker(purpose: string): ((link: Duplex) => void) | undefined {
     const slot = this.#links.get(purpose);
     if (slot === undefined || this.#taken.has(purpose) || this.session.signal.aborted) return undefined;
     this.#taken.add(purpose);
     return (link) => {
-      // The last word needs a moment.
+      // Close after a delay, so that the last message can still be sent.
       this.session.own(() => setTimeout(() => link.destroy(), 250).unref());
       slot.resolve(link);
     };
@@ -68,7 +71,9 @@ export class Sending {
     );
   }
 
-  /** Lets QEMU connect to a link once. Returns the socket's name in its directory. */
+  /**
+   * Creates a socket through which QEMU can connect to a link once. Returns the socket's name in the guest's directory.
+   */
   async offer(purpose: string): Promise<string> {
     const link = await this.link(purpose);
     const name = `send-${purpose}.sock`;

@@ -21,7 +21,9 @@ export interface Guest {
   readonly pid: number;
 }
 
-/** It owns all sockets and timers of its transfer. */
+/**
+ * The state of one transfer on this host. It owns all sockets and timers of the transfer, and closes them when it ends.
+ */
 export class Session {
   transfer: Transfer;
   /** Resolves when its work has ended. Never rejects. */
@@ -43,19 +45,19 @@ export class Session {
     return describeError(this.signal.reason);
   }
 
-  /** Reports news to the loop. */
+  /** Updates the transfer, and reports that to the loop. */
   tell(news: Partial<Transfer>): void {
     this.transfer = { ...this.transfer, ...news };
     this.#onChange();
   }
 
-  /** Calls `close` at its end. */
+  /** Calls `close` when the session ends. */
   own(close: () => unknown): void {
     if (this.signal.aborted) close();
     else this.#owned.push(close);
   }
 
-  /** Closes all that it owns. The first cause counts. */
+  /** Ends the session, and closes all that it owns. Only the first cause is kept. */
   end(cause: unknown): void {
     this.#ending.abort(typeof cause === 'string' ? new Error(cause) : cause);
     for (const close of this.#owned.splice(0)) close();
@@ -69,7 +71,7 @@ export class Session {
     });
   }
 
-  /** Ends the session after `ms`, unless the result is called first. */
+  /** Ends the session after `ms`, unless the returned function is called first. */
   limit(ms: number, problem: string): () => void {
     const timer = setTimeout(() => this.end(problem), ms);
     const lift = (): void => clearTimeout(timer);

@@ -1,6 +1,7 @@
 /**
- * Two builds of a store disk have the same path, but not always the same blocks. A running guest remembers where its
- * files are, and would read wrong data from the other one.
+ * Hashes a store disk, the image with a guest's Nix store, so that a live migration can compare it on both hosts. Two
+ * builds have the same path, but not always the same blocks. A running guest remembers where its files are, and would
+ * read wrong data from the other build.
  */
 
 import { createHash } from 'node:crypto';

@@ -1,4 +1,7 @@
-/** The live migrations of a host. The code for their two sides loads on demand. */
+/**
+ * Runs the live migrations of a host. A transfer is this host's side of one, as sender or receiver. The code for the
+ * two sides loads on demand.
+ */
 
 import type { Duplex } from 'node:stream';
 import { describeError } from '@n3x/core/base/errors';
@@ -27,10 +30,10 @@ import { type Guest, type LiveCluster, Session } from './session.ts';
 
 /** Time in ms to wait for the end of a killed process. */
 const KILL_MS = 5_000;
-/** A runner that asks for the host's processor. Any other has a model that its user chose. */
+/** Matches a runner that asks for the host's CPU model. Any other runner has a model that its user chose. */
 const HOST_CPU = /cpu(?:'? '?|=)host\b/;
 
-/** What they need of the driver. */
+/** What transfers need of the microVM driver. */
 export interface TransfersContext {
   readonly layout: Layout;
   readonly volumes: Pick<VolumeDriver, 'store' | 'attach' | 'observe'>;
@@ -42,45 +45,51 @@ export interface TransfersContext {
 }
 
 type Start = Extract<DriverAction, { type: 'start' }>;
-type LinkTaker = ((link: Duplex) => void) | undefined;
+type LinkHandler = ((link: Duplex) => void) | undefined;
 
-/** Methods for one VM must be called in its turn. They reject with a `DriverFailure` or a system error. */
+/**
+ * The transfers of a host. Calls for one VM must be serialised with its other actions. They reject with a
+ * `DriverFailure` or a system error.
+ */
 export class Transfers {
   readonly #context: TransfersContext;
   readonly #sessions = new Map<string, Session>();
-  readonly #senders = new WeakMap<Session, { readonly targetId: number; take(purpose: string): LinkTaker }>();
+  readonly #senders = new WeakMap<Session, { readonly targetId: number; take(purpose: string): LinkHandler }>();
   #isClosed = false;
 
   constructor(context: TransfersContext) {
     this.#context = context;
   }
 
-  /** A VM with what this daemon knows of its transfer. */
+  /** Adds what this daemon knows of its transfer to an observed VM. */
   explained(vm: ObservedVm): ObservedVm {
     const transfer = this.#sessions.get(vm.name)?.transfer;
     return transfer !== undefined && transfer.move === vm.transfer?.move ? { ...vm, transfer } : vm;
   }
 
-  /** What takes a link from another host. Only the target of a running transfer gets anything. */
-  linkTaker(hostId: number, { vm, move, purpose }: LiveLink): LinkTaker {
+  /** Returns the handler for a link that another host opens. Only the target of a running transfer gets one. */
+  linkTaker(hostId: number, { vm, move, purpose }: LiveLink): LinkHandler {
     const session = this.#sessions.get(vm);
     const sender = session?.transfer.move === move ? this.#senders.get(session) : undefined;
     return sender?.targetId === hostId ? sender.take(purpose) : undefined;
   }
 
-  /** Comes first in a start. It writes the runner's arguments. */
+  /**
+   * The first step of a VM's start: writes the runner's extra arguments, and records the boot state and any incoming
+   * transfer.
+   */
   async prepareStart(start: Start, runner: string, marker: Marker): Promise<void> {
     const { vm, bootState: wanted, incoming } = start;
     const { layout } = this.#context;
     await this.#forget(vm.name);
     const script = await readFile(`${runner}/bin/microvm-run`, 'utf8');
-    const takesWords = script.includes(START_ARGUMENTS);
-    if (vm.spec.cpu !== undefined && !takesWords) {
+    const takesArguments = script.includes(START_ARGUMENTS);
+    if (vm.spec.cpu !== undefined && !takesArguments) {
       const wayOut = 'update it with --rebuild, and leave microvm.extraArgsScript to n3x';
       throw new DriverFailure('Unsupported', `the build of ${vm.name} cannot take --cpu: ${wayOut}`, false);
     }
-    const takesCpu = takesWords && (vm.spec.cpu !== undefined || HOST_CPU.test(script));
-    let bootState = takesWords && !script.includes('memory-backend') ? wanted : undefined;
+    const takesCpu = takesArguments && (vm.spec.cpu !== undefined || HOST_CPU.test(script));
+    let bootState = takesArguments && !script.includes('memory-backend') ? wanted : undefined;
     if (incoming === undefined && bootState !== undefined) {
       const { processor } = bootState;
       const memoryKib = emulatedMemoryKib(marker.evaluated?.memoryMib ?? vm.spec.memoryMib);
@@ -100,21 +109,24 @@ export class Transfers {
     ]);
   }
 
-  async #writeArguments(name: string, words: readonly string[]): Promise<void> {
+  async #writeArguments(name: string, args: readonly string[]): Promise<void> {
     const { layout } = this.#context;
-    if (words.length === 0) await discard(layout.path(name, START_ARGUMENTS));
-    else await layout.writeFile(name, START_ARGUMENTS, `${words.join(' ')}\n`);
+    if (args.length === 0) await discard(layout.path(name, START_ARGUMENTS));
+    else await layout.writeFile(name, START_ARGUMENTS, `${args.join(' ')}\n`);
   }
 
-  /** Starts a receiver with `start`, and fills it in the background. Its transfer tells of a failure. */
+  /**
+   * Starts a receiving QEMU with `start`, and receives the guest in the background. A failure is reported in the VM's
+   * transfer.
+   */
   async receive(vm: DriverVm, { sourceId }: Incoming, start: () => Promise<IncomingCopy[]>): Promise<void> {
     const { journal, volumes } = this.#context;
     const session = this.#sessions.get(vm.name) ?? this.#begin(vm.name, vm.epoch, 'receiver');
     const fail = async (error: unknown): Promise<void> => {
       session.end(error);
-      const lastWords = await this.#lastWords(vm).catch(() => '');
-      this.#broken(vm.name, session, lastWords);
-      await this.#kill(vm).catch((cause: unknown) => this.#notUndone(vm.name, cause));
+      const lastWords = await this.#qemuErrorText(vm).catch(() => '');
+      this.#reportBroken(vm.name, session, lastWords);
+      await this.#kill(vm).catch((cause: unknown) => this.#logUndoFailure(vm.name, cause));
     };
     try {
       const { receive } = await import('./receiver.ts');
@@ -171,9 +183,9 @@ export class Transfers {
     this.#senders.set(session, { targetId, take: (purpose) => sending.linkTaker(purpose) });
     session.done = send(sending).catch(async (error: unknown) => {
       session.end(error);
-      this.#broken(name, session);
-      // It has not let go, so no other host can get the guest, and this needs no quorum.
-      await takeBack(guest).catch((cause: unknown) => this.#notUndone(name, cause));
+      this.#reportBroken(name, session);
+      // The source has not released the guest, so no other host can get it, and resuming it here needs no quorum.
+      await takeBack(guest).catch((cause: unknown) => this.#logUndoFailure(name, cause));
     });
   }
 
@@ -191,6 +203,7 @@ export class Transfers {
     await noteLive(layout, name, { transfer: undefined });
   }
 
+  /** Resumes a received guest, and turns its copies into this host's volumes. */
   async #arrive(guest: Guest, action: Extract<LiveAction, { type: 'resume' }>): Promise<void> {
     const { layout, volumes } = this.#context;
     const { name, move, isReady } = action;
@@ -200,7 +213,8 @@ export class Transfers {
       for (const volume of action.volumes) if (volume.mirror === undefined) await volumes.store.accept(volume, move);
       await volumes.attach({ ...action, epoch: move }, (image) => layout.path(name, image));
     };
-    // QEMU may open its images again. After a delay, their links may be from before the copies became volumes.
+    // QEMU may reopen its images on resume. After a delay, their links may still point to where the copies were, so
+    // accept and relink them first.
     const pausedAtMs = session?.pausedAtMs;
     if (pausedAtMs === undefined || performance.now() - pausedAtMs > KILL_MS) await settle();
     const { openMoveSocket, resumeMoved } = await import('./qemu.ts');
@@ -217,7 +231,10 @@ export class Transfers {
     session?.tell({ phase: 'resumed', pauseMs: pausedAtMs && Math.round(atMs - pausedAtMs) });
   }
 
-  /** Runs the `stop` of a VM. A process that may be paused for a move is killed before, and that is no news for users. */
+  /**
+   * Runs the `stop` of a VM. If a transfer is under way, its process may be paused, so it is killed first. That is not
+   * reported to users as a crash.
+   */
   async stop(vm: Pick<DriverVm, 'name' | 'uid'>, stop: () => Promise<void>): Promise<void> {
     const { layout } = this.#context;
     if (isUnderWay((await readLive(layout, vm.name)).transfer)) await this.#kill(vm);
@@ -226,7 +243,7 @@ export class Transfers {
     await noteLive(layout, vm.name, { bootState: undefined, transfer: undefined, io: undefined });
   }
 
-  /** Breaks off all transfers, because the daemon ends. It waits a moment for guests to go on. */
+  /** Aborts all transfers, because the daemon ends. It waits a moment for guests to resume. */
   async close(): Promise<void> {
     this.#isClosed = true;
     const waiting = new AbortController();
@@ -249,14 +266,14 @@ export class Transfers {
     this.#sessions.delete(name);
   }
 
-  #broken(vm: string, session: Session, more = ''): void {
+  #reportBroken(vm: string, session: Session, more = ''): void {
     const problem = `${session.problem}${more}`;
     this.#context.journal.log('warn', 'microvm.transferBroken', { vm, side: session.transfer.side, message: problem });
     session.tell({ phase: 'broken', problem });
   }
 
-  /** The loop has the same done again when the move has ended. */
-  #notUndone(vm: string, error: unknown): void {
+  /** Logs a failed clean-up, only at debug level: the loop repeats the clean-up when the move has ended. */
+  #logUndoFailure(vm: string, error: unknown): void {
     this.#context.journal.log('debug', 'microvm.transferNotUndone', { vm, message: describeError(error) });
   }
 
@@ -277,8 +294,11 @@ export class Transfers {
     return { name: vm.name, pid };
   }
 
-  /** A receiver's console has only QEMU's own words, and goes with it. */
-  async #lastWords({ name }: DriverVm): Promise<string> {
+  /**
+   * Returns QEMU's error message from a receiver's console, in parentheses, or an empty string. That console holds only
+   * QEMU's own output, and is removed with the receiver.
+   */
+  async #qemuErrorText({ name }: DriverVm): Promise<string> {
     const text = await consoleEnd(this.#context.layout.directory(name), 0);
     const [, words] = /^\S+: (?!warning:)(.+)$/m.exec(text) ?? [];
     // After a broken link, QEMU only complains about the end of its stream, with EIO.

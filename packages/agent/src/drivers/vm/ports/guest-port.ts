@@ -1,6 +1,6 @@
 /**
- * Connects a host to a port of its guest. Tries these ways in order: a vsock (for ssh only), a forwarded port, the guest's
- * address, QEMU's user network.
+ * Connects a host to a port of its guest. Tries these routes in order: a vsock (for ssh only), a forwarded port, the
+ * guest's address, QEMU's user network.
  */
 
 import { BlockList, connect, isIPv6, type Socket } from 'node:net';
@@ -15,12 +15,12 @@ import { exists } from '../../../base/files.ts';
 import { connectOwned, type ProcessSocket } from '../../../base/owned-socket.ts';
 import type { RunnerFacts } from '../../microvm/runner.ts';
 import { reachable } from '../probes/probe.ts';
-import { connectThroughQemu, qemuWays } from './qemu-forward.ts';
+import { connectThroughQemu, findQemuAccess } from './qemu-forward.ts';
 
 /** The port on which sshd listens, on AF_VSOCK too (systemd-ssh-generator(8)). */
 const SSH_PORT = 22;
-/** Time limit in ms for each way. */
-const WAY_MS = 3_000;
+/** Time limit in ms for each route. */
+const ROUTE_MS = 3_000;
 /** Exists if the kernel can connect to guests. Without it, a vsock would lead to the hypervisor of this host. */
 const VHOST_VSOCK = '/sys/class/misc/vhost-vsock';
 /** Hypervisors that offer the vsocks of their guest as a Unix socket, and its name (microvm.nix lib/runners). */
@@ -42,18 +42,18 @@ export interface GuestPortContext {
   readonly vhostVsock?: string;
 }
 
-/** The guest has neither accepted nor refused. A busy one may still do so. */
+/** A timeout: the guest has neither accepted nor refused the connection. A busy guest may still do so. */
 class Silence extends Error {
   constructor() {
-    super(`no answer within ${WAY_MS / 1000} s`);
+    super(`no answer within ${ROUTE_MS / 1000} s`);
   }
 }
 
-/** Opens a connection to a TCP port of the guest. Rejects with `N3X_UNREACHABLE`, which says why each way failed. */
+/** Opens a connection to a TCP port of the guest. Rejects with `N3X_UNREACHABLE`, which says why each route failed. */
 export async function openGuestPort(context: GuestPortContext, port: number): Promise<Duplex> {
   const failures: string[] = [];
   let silent = false;
-  for (const [way, open] of waysTo(context, port)) {
+  for (const [way, open] of routesTo(context, port)) {
     try {
       return await open();
     } catch (error) {
@@ -70,9 +70,9 @@ export async function openGuestPort(context: GuestPortContext, port: number): Pr
   });
 }
 
-type Way = readonly [name: string, open: () => Promise<Duplex>];
+type Route = readonly [name: string, open: () => Promise<Duplex>];
 
-function* waysTo(context: GuestPortContext, port: number): Generator<Way> {
+function* routesTo(context: GuestPortContext, port: number): Generator<Route> {
   const { vm, directory, pid, runner } = context;
   const { hypervisor = '', vsockCid } = runner;
   const muxer = VSOCK_SOCKET[hypervisor];
@@ -87,13 +87,13 @@ function* waysTo(context: GuestPortContext, port: number): Generator<Way> {
     const forwarded = vm.allocation.hostPorts[at];
     if (forwarded !== undefined) yield ['forwarded port', () => dial({ host: '127.0.0.1', port: forwarded })];
   }
-  const ofFlake = context.staticAddresses?.filter((address) => !isOfHost(address)) ?? [];
+  const ofFlake = context.staticAddresses?.filter((address) => !isHostAddress(address)) ?? [];
   for (const host of new Set([...reachable(vm), ...ofFlake])) yield [host, () => dial({ host, port })];
   if (hypervisor === 'qemu' || hypervisor === '') {
     yield [
       'user network',
       async () => {
-        const ways = await qemuWays(pid);
+        const ways = await findQemuAccess(pid);
         if (typeof ways === 'string') throw new Error(ways);
         return await connectThroughQemu(ways, port);
       },
@@ -101,8 +101,11 @@ function* waysTo(context: GuestPortContext, port: number): Generator<Way> {
   }
 }
 
-/** A guest may use an address of its host on a bridge of its own. A connection to that would reach the host. */
-function isOfHost(address: string): boolean {
+/**
+ * Whether an address belongs to this host. A guest may use such an address on an internal bridge, but a connection to
+ * it would reach the host.
+ */
+function isHostAddress(address: string): boolean {
   const familyOf = (one: string) => (isIPv6(one) ? 'ipv6' : 'ipv4');
   const own = new BlockList();
   for (const entry of Object.values(networkInterfaces()).flatMap((entries) => entries ?? [])) {
@@ -115,7 +118,7 @@ function isOfHost(address: string): boolean {
 function dial(target: { readonly host: string; readonly port: number }): Promise<Socket> {
   return new Promise((resolve, reject) => {
     const socket = connect(target);
-    const timer = setTimeout(() => socket.destroy(new Silence()), WAY_MS);
+    const timer = setTimeout(() => socket.destroy(new Silence()), ROUTE_MS);
     const failed = (error: NodeJS.ErrnoException) => {
       clearTimeout(timer);
       reject(error);
@@ -148,7 +151,7 @@ async function throughMuxer(muxer: ProcessSocket, port: number): Promise<Duplex>
 function firstLine(stream: Socket): Promise<string> {
   return new Promise((resolve) => {
     let text = '';
-    const timer = setTimeout(() => stream.destroy(), WAY_MS);
+    const timer = setTimeout(() => stream.destroy(), ROUTE_MS);
     const finish = () => {
       clearTimeout(timer);
       stream.removeListener('readable', read);
@@ -180,22 +183,22 @@ async function throughKernel(cid: number, port: number, device: string): Promise
   stream.on('error', () => stream.destroy());
   stream.once('close', () => child.kill());
   return await new Promise((resolve, reject) => {
-    let said = '';
+    let stderrText = '';
     const fail = (why: string | Silence) => {
       clearTimeout(timer);
       stream.destroy();
       reject(typeof why === 'string' ? new Error(why) : why);
     };
-    const timer = setTimeout(() => fail(new Silence()), WAY_MS);
+    const timer = setTimeout(() => fail(new Silence()), ROUTE_MS);
     child.once('error', (error: NodeJS.ErrnoException) =>
       fail(error.code === 'ENOENT' ? 'socat is not in the PATH of n3xd' : describeError(error)),
     );
-    // Not `exit`: that may come before the last words on standard error.
-    child.once('close', () => fail(/ E (.*)/.exec(said)?.[1] ?? 'socat ended'));
+    // Not `exit`, which may come before the last output on standard error.
+    child.once('close', () => fail(/ E (.*)/.exec(stderrText)?.[1] ?? 'socat ended'));
     child.stderr.on('data', (chunk: Buffer) => {
-      if (said.length < 4096) said += chunk.toString();
+      if (stderrText.length < 4096) stderrText += chunk.toString();
       // socat prints this last, right before it carries bytes.
-      if (!said.includes('starting data transfer loop')) return;
+      if (!stderrText.includes('starting data transfer loop')) return;
       clearTimeout(timer);
       resolve(stream);
     });

@@ -12,7 +12,10 @@ import { hostSockets, programWith } from './host-sockets.ts';
 const ADDRESS = '0.0.0.0';
 /** Maximum number of ports in one failure. */
 const PORTS_MAX = 256;
-/** A port that QEMU, or the host's firewall for it, must get, and what a user can do if it does not. */
+/**
+ * A host port that QEMU, or the host's firewall on its behalf, must get. `wayOut` is the advice for the user if it is
+ * taken.
+ */
 interface Needed extends HostPort {
   readonly wayOut: string;
 }
@@ -20,7 +23,8 @@ interface Needed extends HostPort {
 /** The ports that n3x gave to the VM. */
 function allocated({ name, spec: { source }, allocation }: DriverVm): Needed[] {
   if (source.kind !== 'inline') return [];
-  // The firewall takes no port from a program that only serves the host itself or its guests, such as a name server.
+  // Forwards by the firewall only need the outer addresses. They do not conflict with a program that only serves the
+  // host itself or its guests, such as a name server.
   const outer = forwardsItself(source) || source.forwards.length === 0 ? [] : outerAddresses();
   const addresses = outer.length === 0 ? [ADDRESS] : outer;
   return source.forwards.flatMap(({ protocol, guestPort, hostPort }, at) => {

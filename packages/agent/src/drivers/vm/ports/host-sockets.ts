@@ -12,7 +12,7 @@ export interface HostSocket {
   readonly port: number;
   /** The port at the other end; 0 without one. */
   readonly remotePort: number;
-  /** Whether it waits for others: a TCP socket that listens, or any UDP socket. */
+  /** Whether it accepts new peers: a TCP socket that listens, or any UDP socket. */
   readonly isOpen: boolean;
   readonly inode: string;
 }
@@ -60,7 +60,7 @@ export async function listensOn(pid: number, port: number): Promise<boolean> {
   }
 }
 
-/** The program that has one of these sockets, in words. */
+/** Names the program that has one of these sockets, as `name (pid N)`. */
 export async function programWith(sockets: readonly HostSocket[]): Promise<string | undefined> {
   for (const pid of await readdir('/proc')) {
     if (!/^\d+$/.test(pid)) continue;

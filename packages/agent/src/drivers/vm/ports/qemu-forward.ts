@@ -8,13 +8,16 @@ import { connect, createServer, type Socket } from 'node:net';
 import { hasCode } from '../../../base/files.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
 import type { ProcessSocket } from '../../../base/owned-socket.ts';
-import { controlSocket, valuesOf } from '../../qmp/process-arguments.ts';
+import { controlSocket, flagValues } from '../../qmp/process-arguments.ts';
 import { Qmp } from '../../qmp/qmp.ts';
 import { descriptorOf, type HostSocket, hostSockets } from './host-sockets.ts';
 
 /** Number of ports to try, because another process may take a free port first. */
 const ATTEMPTS = 3;
-/** QEMU serves one client of its control socket, and refuses others when a few are waiting. */
+/**
+ * Serialises the use of each control socket. QEMU serves one client at a time, and refuses others when a few are
+ * waiting.
+ */
 const turns = new KeyedQueue();
 /** Source ports of connections: Linux's default range, and how many to try. */
 const SOURCE = { first: 32_768, count: 28_232, attempts: 64 };
@@ -22,14 +25,17 @@ const openSources = new Set<number>();
 let lastSource = randomInt(SOURCE.count);
 
 /** Control socket and user network of a QEMU process. */
-export interface QemuWays {
+export interface QemuAccess {
   readonly socket: ProcessSocket;
   readonly netdev: string;
 }
 
-/** Reads them from the process's arguments. Returns a string when something is missing. */
-export async function qemuWays(pid: number): Promise<QemuWays | string> {
-  const user = (await valuesOf(pid, '-netdev')).find((value) => value.startsWith('user,'));
+/**
+ * Reads the control socket and the user network from QEMU's arguments. Returns the reason as a string when one is
+ * missing.
+ */
+export async function findQemuAccess(pid: number): Promise<QemuAccess | string> {
+  const user = (await flagValues(pid, '-netdev')).find((value) => value.startsWith('user,'));
   const netdev = /,id=([^,]+)/.exec(user ?? '')?.[1];
   if (netdev === undefined) return 'QEMU has no user network';
   const socket = await controlSocket(pid);
@@ -37,21 +43,22 @@ export async function qemuWays(pid: number): Promise<QemuWays | string> {
 }
 
 /** Connects to a TCP port of the guest. Rejects with an `Error` that says why it failed. */
-export async function connectThroughQemu(ways: QemuWays, guestPort: number): Promise<Socket> {
+export async function connectThroughQemu(ways: QemuAccess, guestPort: number): Promise<Socket> {
   return await turns.run(ways.socket.path, () => forwardOnce(ways, guestPort));
 }
 
-async function forwardOnce(ways: QemuWays, guestPort: number): Promise<Socket> {
+async function forwardOnce(ways: QemuAccess, guestPort: number): Promise<Socket> {
   const monitor = await Qmp.open(ways.socket);
   try {
     for (let attempt = 1; ; attempt++) {
       const port = await freePort();
-      const said = await monitor.human(`hostfwd_add ${ways.netdev} tcp:127.0.0.1:${port}-:${guestPort}`);
-      if (said !== '' && attempt < ATTEMPTS) continue;
-      if (said !== '') throw new Error(`QEMU did not forward the port: ${said}`);
+      const reply = await monitor.human(`hostfwd_add ${ways.netdev} tcp:127.0.0.1:${port}-:${guestPort}`);
+      if (reply !== '' && attempt < ATTEMPTS) continue;
+      if (reply !== '') throw new Error(`QEMU did not forward the port: ${reply}`);
       try {
         const socket = await fromNextSource(port);
-        // Removing the port resets a connection that QEMU has not accepted yet. Any answer gives it a turn to do so.
+        // Removing the port resets a connection that QEMU has not accepted yet. Waiting for the answer to any command
+        // gives QEMU time to accept it.
         await monitor.human('info usernet').catch(() => socket.destroy());
         return socket;
       } finally {
@@ -69,7 +76,7 @@ async function forwardOnce(ways: QemuWays, guestPort: number): Promise<Socket> {
  */
 export async function guestAccepted(pid: number, hostPort: number, clientPort: number): Promise<boolean> {
   try {
-    const ways = await qemuWays(pid);
+    const ways = await findQemuAccess(pid);
     if (typeof ways === 'string') return true;
     const mine = (one: HostSocket) => one.port === hostPort && one.remotePort === clientPort;
     const descriptor = await descriptorOf(pid, (await hostSockets()).filter(mine));
@@ -88,8 +95,8 @@ export async function guestAccepted(pid: number, hostPort: number, clientPort: n
 }
 
 /**
- * The guest tells connections apart only by their source port. The kernel would repeat one soon, because each connection
- * goes to another port of QEMU. So source ports take turns.
+ * Connects from the next source port in rotation. The guest tells connections apart only by their source port, and the
+ * kernel would soon reuse one, because each connection goes to a different port of QEMU.
  */
 async function fromNextSource(port: number): Promise<Socket> {
   for (let attempt = 0; attempt < SOURCE.attempts; attempt++) {

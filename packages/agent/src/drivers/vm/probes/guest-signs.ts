@@ -1,4 +1,6 @@
-/** Tracks what a guest shows without being asked: on its console, and by a reboot within its process. */
+/**
+ * Tracks a guest's signs: what it reveals without a probe, by its console output and by rebooting within its process.
+ */
 import {
   crashIn,
   showsEmergency,
@@ -25,21 +27,26 @@ export class GuestSigns {
   readonly #source: SignsSource;
   #logBytes = 0;
   #bootStartMs: number | undefined;
-  /** The newest report. It stays when other output has displaced it. */
+  /** The newest report about the guest's units on its console. It is kept when other output has displaced it. */
   units: UnitsReport | undefined;
   isInEmergency = false;
   /** Set once the process must be ended, because its guest has crashed or powered off. */
   runState: string | undefined;
   /** The reboots that this run of the daemon has seen. */
   reboots = 0;
-  /** The first reboot since the guest was last ready, on the boot clock. So a boot loop gains no time. */
+  /**
+   * Time of the first reboot since the guest was last ready, on the boot clock. Later reboots do not update it, so a
+   * boot loop cannot extend its time limit.
+   */
   rebootedAtMs: number | undefined;
 
   constructor(source: SignsSource) {
     this.#source = source;
   }
 
-  /** Looks again. Reads the console only if it has new output. `wasReady`: what the probes have found so far. */
+  /**
+   * Checks for a reboot, and reads the console if it has new output. `wasReady` is what the probes have found so far.
+   */
   async update(wasReady: boolean): Promise<void> {
     const { hypervisor = 'qemu', log, consoleText } = this.#source;
     const hasRebooted = await this.#noteReboot(wasReady);

@@ -12,7 +12,7 @@ const FIRST_PAUSE_MS = 50;
 const LONGEST_PAUSE_MS = 1000;
 const PAUSE_GROWTH = 1.2;
 /** Minimum time in ms between reports in which only the text differs. Each is a line in the cluster's log. */
-const SAID_EVERY_MS = 10_000;
+const ERROR_REPORT_MS = 10_000;
 
 /** The condition of a process's guest. */
 export interface Condition {
@@ -24,7 +24,7 @@ export interface Condition {
 }
 
 /** The condition of a guest before its first probe. */
-export const UNASKED: Condition = { ready: false, unhealthy: false };
+export const UNPROBED: Condition = { ready: false, unhealthy: false };
 
 export interface ProbeLoopOptions {
   readonly vm: DriverVm;
@@ -75,7 +75,7 @@ export class ProbeLoop {
     if (probe === undefined || this.#abort.signal.aborted) return;
     // If the readiness probe asked the same, it has just been answered. So the health probe can wait.
     const answered = !wasReady && JSON.stringify(probe) === JSON.stringify(vm.spec.readiness);
-    await this.#whileItRuns(answered);
+    await this.#checkHealth(answered);
   }
 
   async #untilReady(): Promise<void> {
@@ -86,20 +86,26 @@ export class ProbeLoop {
       const isReady = answer.ok || (await this.#agentStandsIn()) || (await this.#ageStandsIn());
       if (signal.aborted) return;
       if (isReady) {
-        this.#become({ ready: true, unhealthy: false });
+        this.#setCondition({ ready: true, unhealthy: false });
         return;
       }
-      this.#said(answer.said);
+      this.#reportError(answer.said);
       await pause(wait, signal);
     }
   }
 
+  /**
+   * Whether an answer of the guest agent counts as readiness in place of the probe, which it does only after some time.
+   */
   async #agentStandsIn(): Promise<boolean> {
     const { vm, startedAtMs } = this.#options;
     return bootMs() - startedAtMs >= agentCountsAfterMs(vm.spec) && (await this.#ask({ type: 'agent' })).ok;
   }
 
-  /** The journal has only whole lines, and forgets them. So such a process counts as ready after half of its time limit. */
+  /**
+   * Whether a process whose console n3x cannot follow counts as ready, which it does after half of its time limit. The
+   * journal is no substitute: it has only whole lines, and drops old ones.
+   */
   async #ageStandsIn(): Promise<boolean> {
     const { vm, startedAtMs, lacksConsole, onError } = this.#options;
     const { readiness, readyTimeoutSeconds } = vm.spec;
@@ -107,14 +113,14 @@ export class ProbeLoop {
     return (await lacksConsole?.().catch(onError)) === true;
   }
 
-  async #whileItRuns(answered: boolean): Promise<void> {
+  async #checkHealth(answered: boolean): Promise<void> {
     const { vm, startedAtMs } = this.#options;
     const { signal } = this.#abort;
     const health = healthOf(vm.spec);
     const probe = healthProbe(vm.spec);
     if (probe === undefined) return;
     /** Whether it was ever healthy. Until then, failures count only after its startup time. */
-    let wasWell = answered;
+    let wasHealthy = answered;
     let failures = 0;
     let successes = 0;
     if (answered) await pause(health.intervalSeconds * 1000, signal);
@@ -123,15 +129,16 @@ export class ProbeLoop {
       const isExcused = !answer.ok && (await this.#options.isPaused());
       if (signal.aborted) return;
       if (answer.ok) {
-        wasWell = true;
+        wasHealthy = true;
         failures = 0;
         successes += 1;
-        if (this.#condition.unhealthy && successes >= health.successes) this.#become({ ready: true, unhealthy: false });
+        if (this.#condition.unhealthy && successes >= health.successes)
+          this.#setCondition({ ready: true, unhealthy: false });
       } else if (!isExcused) {
         successes = 0;
-        if (wasWell || bootMs() - startedAtMs >= vm.spec.readyTimeoutSeconds * 1000) failures += 1;
-        if (this.#condition.unhealthy) this.#said(answer.said);
-        else if (failures >= health.failures) this.#become({ ready: true, unhealthy: true, said: answer.said });
+        if (wasHealthy || bootMs() - startedAtMs >= vm.spec.readyTimeoutSeconds * 1000) failures += 1;
+        if (this.#condition.unhealthy) this.#reportError(answer.said);
+        else if (failures >= health.failures) this.#setCondition({ ready: true, unhealthy: true, said: answer.said });
       }
       await pause(health.intervalSeconds * 1000, signal);
     }
@@ -147,12 +154,13 @@ export class ProbeLoop {
     }
   }
 
-  #said(said: string): void {
-    if (said === this.#condition.said || performance.now() - this.#saidAtMs < SAID_EVERY_MS) return;
-    this.#become({ ...this.#condition, said });
+  /** Reports a changed error text, unless the last report is too recent. */
+  #reportError(said: string): void {
+    if (said === this.#condition.said || performance.now() - this.#saidAtMs < ERROR_REPORT_MS) return;
+    this.#setCondition({ ...this.#condition, said });
   }
 
-  #become(condition: Condition): void {
+  #setCondition(condition: Condition): void {
     this.#condition = condition;
     this.#saidAtMs = performance.now();
     this.#options.onChange(condition);

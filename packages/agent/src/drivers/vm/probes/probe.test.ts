@@ -8,7 +8,7 @@ import { hostPlaces } from '../../system/places.ts';
 import { listensOn } from '../ports/host-sockets.ts';
 import { inlineVm } from '../test-host.ts';
 import { type Answer, ask, commandEnvironment, endpoint, matches, type ProbeContext } from './probe.ts';
-import { ProbeLoop, UNASKED } from './probe-loop.ts';
+import { ProbeLoop, UNPROBED } from './probe-loop.ts';
 
 /** Long enough for what answers, on any machine; and short, for what does not. */
 const PATIENT_MS = 60_000;
@@ -231,7 +231,7 @@ t.test('without a login, the agent makes a whole system ready after half of its 
         accepted: unused,
         run: unused,
       },
-      from: UNASKED,
+      from: UNPROBED,
       startedAtMs: bootMs() - ageMs,
       onChange: (condition) => resolve(condition.ready),
       onError: reject,

@@ -14,7 +14,7 @@ import type { RunnerForward } from '../../microvm/runner.ts';
 /** How long, in ms, a connection must stay open to count. */
 const STAY_OPEN_MS = 150;
 /** Maximum length of an answer in characters. */
-const SAID_MAX = 200;
+const ERROR_LENGTH_MAX = 200;
 
 /** The result of a probe. `said` is one line for users: what was tried and why it failed. */
 export type Answer = { readonly ok: true } | { readonly ok: false; readonly said: string };
@@ -39,10 +39,10 @@ export interface ProbeContext {
 
 const OK: Answer = { ok: true };
 
-/** A negative answer. */
+/** Builds the result of a failed probe, with its text cut to one short line. */
 export function no(said: string): Answer {
   const line = said.replace(/\p{Cc}+/gu, ' ').trim();
-  return { ok: false, said: line.length > SAID_MAX ? `${line.slice(0, SAID_MAX - 1)}…` : line };
+  return { ok: false, said: line.length > ERROR_LENGTH_MAX ? `${line.slice(0, ERROR_LENGTH_MAX - 1)}…` : line };
 }
 
 /** Probes once. An answer after `timeoutMs` does not count. Never rejects for a guest that does not answer. */
@@ -64,13 +64,13 @@ export async function ask(probe: Probe, vm: DriverVm, context: ProbeContext, tim
       // One text for all causes, because each change is an entry of the log.
       return (await context.agentAnswers(timeoutMs)) ? OK : no('its guest agent does not answer');
     case 'tcp':
-      return await atPort(vm, context, probe, (end) => staysOpen(end, timeoutMs, context));
+      return await atPort(vm, context, probe, (end) => tcpProblem(end, timeoutMs, context));
     case 'http':
       return await atPort(vm, context, probe, ({ host, port }) =>
-        answers(`http://${host.includes(':') ? `[${host}]` : host}:${port}${probe.path}`, timeoutMs),
+        httpProblem(`http://${host.includes(':') ? `[${host}]` : host}:${port}${probe.path}`, timeoutMs),
       );
     case 'command':
-      return await succeeds(probe.argv, vm, context, timeoutMs);
+      return await runCommandProbe(probe.argv, vm, context, timeoutMs);
   }
 }
 
@@ -168,7 +168,7 @@ function tooLong(timeoutMs: number): string {
  * and closes again when nobody listens there. So a port counts only once the guest has accepted and the connection stays
  * open.
  */
-function staysOpen(
+function tcpProblem(
   { host, port, isForwarded }: Endpoint,
   timeoutMs: number,
   context: Pick<ProbeContext, 'accepted'>,
@@ -199,7 +199,7 @@ function staysOpen(
 }
 
 /** Returns why a URL does not answer like a healthy guest, if it does not. */
-async function answers(url: string, timeoutMs: number): Promise<string | undefined> {
+async function httpProblem(url: string, timeoutMs: number): Promise<string | undefined> {
   try {
     const response = await fetch(url, { redirect: 'manual', signal: AbortSignal.timeout(timeoutMs) });
     await response.body?.cancel();
@@ -235,7 +235,7 @@ export function commandEnvironment(vm: DriverVm): NodeJS.ProcessEnv {
   };
 }
 
-async function succeeds(
+async function runCommandProbe(
   argv: readonly string[],
   vm: DriverVm,
   context: ProbeContext,

@@ -1,6 +1,6 @@
 /**
- * Asks QEMU whether it executes its guest. If an image cannot grow, QEMU pauses the guest and keeps the write for later. It
- * only tries again when it is told to. A full disk can also end swtpm, and QEMU runs on without it.
+ * Finds and resumes stalled guests. If an image cannot grow, QEMU pauses the guest and keeps the write, and only
+ * retries when it is told to. A full disk can also end swtpm, while QEMU keeps running without it.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { standstillOf } from '@n3x/core/model/vm/run-state';
@@ -12,11 +12,11 @@ import { LineSocket } from '../../qmp/line-socket.ts';
 import { controlSocket, pathOf } from '../../qmp/process-arguments.ts';
 import { Qmp } from '../../qmp/qmp.ts';
 
-/** Time in ms after which a write that fails again has paused the guest again. */
+/** Time in ms to wait after a resume. By then, a write that still fails has paused the guest again. */
 const RETRY_MS = 200;
 const ANSWER_MS = 2_000;
 /** Time in ms to wait for the control socket. A runner's shutdown script may keep it for 15 s at a time. */
-const TURN_MS = 20_000;
+const SOCKET_WAIT_MS = 20_000;
 const TPM_LOST = 'its TPM has ended: check that its pool has free space, and restart the VM';
 
 /** What is wrong with a guest. Empty if nothing is. */
@@ -29,7 +29,7 @@ interface Finding {
 async function examine(pid: number, signal: AbortSignal, onContinued?: () => void): Promise<Finding> {
   const socket = await controlSocket(pid);
   if (socket === undefined) return {};
-  using qmp = await Qmp.greet(await LineSocket.open(socket, signal), ANSWER_MS, TURN_MS);
+  using qmp = await Qmp.greet(await LineSocket.open(socket, signal), ANSWER_MS, SOCKET_WAIT_MS);
   let runState = await qmp.runState();
   if (runState === 'io-error' && !(await isOnCopy(qmp))) {
     await qmp.execute('cont');
@@ -37,7 +37,8 @@ async function examine(pid: number, signal: AbortSignal, onContinued?: () => voi
     runState = await qmp.runState();
     if (runState === 'running') onContinued?.();
   }
-  // A snapshot keeps the socket during its pause. So this one is from an earlier n3xd, and is about to be undone.
+  // A snapshot holds the control socket during its pause. So a pause that is visible here is from an earlier n3xd, and
+  // is about to be undone.
   if (runState === 'paused' && (await exists(pathOf(pid, noteFile('paused'))))) return {};
   const tpm = (await qmp.execute('query-chardev')).find(({ label }) => label === 'swtpm');
   const problem = tpm?.filename.startsWith('disconnected:') ? TPM_LOST : undefined;
@@ -46,7 +47,10 @@ async function examine(pid: number, signal: AbortSignal, onContinued?: () => voi
   return { runState, problem: problem === undefined ? message : `${message}; ${problem}` };
 }
 
-/** The guests of a host that stand still, or have lost their TPM. All by pid, and as of the last answer. */
+/**
+ * The guests of a host that QEMU does not execute, or that have lost their TPM. All methods take a pid, and use QEMU's
+ * last answer.
+ */
 export class StalledGuests {
   readonly #asking = new Map<number, AbortController>();
   readonly #found = new Map<number, Finding & { readonly continuedAtMs: number | undefined }>();
@@ -61,28 +65,31 @@ export class StalledGuests {
     return this.#found.get(pid)?.problem;
   }
 
-  /** QEMU's state of a guest that stands still. */
+  /** QEMU's run state of a stalled guest. Undefined if the guest runs. */
   runState(pid: number): string | undefined {
     return this.#found.get(pid)?.runState;
   }
 
-  /** When it last went on after that, on the boot clock. */
+  /** When the guest last resumed after a stall, on the boot clock. */
   continuedAtMs(pid: number): number | undefined {
     return this.#found.get(pid)?.continuedAtMs;
   }
 
-  /** Whether it was asked, and did not stand still. */
+  /** Whether QEMU has answered, and was executing the guest. */
   executes(pid: number): boolean {
     return this.#found.has(pid) && this.runState(pid) === undefined;
   }
 
-  /** Forgets all processes but these, and waits for no answer of them. */
+  /** Forgets all other processes, and aborts their pending queries. */
   keep(pids: ReadonlySet<number>): void {
     for (const pid of this.#found.keys()) if (!pids.has(pid)) this.#found.delete(pid);
     for (const [pid, asking] of this.#asking) if (!pids.has(pid)) asking.abort();
   }
 
-  /** Asks QEMU, and lets the guest continue if its disk has room. Never rejects, and does nothing while an answer is awaited. */
+  /**
+   * Queries QEMU, and resumes the guest if its disk has free space again. Never rejects, and does nothing while an
+   * answer is awaited.
+   */
   async ask(pid: number, onContinued?: () => void): Promise<void> {
     if (this.#asking.has(pid)) return;
     const asking = new AbortController();

@@ -1,6 +1,9 @@
 /**
  * Supervises runners without systemd. It runs the same scripts in the same order as microvm.nix's units. Each VM has
  * its own session, so it keeps running when n3xd ends, and the next n3xd finds it again.
+ *
+ * A run is one process of a VM. It is recorded in the marker, n3x's file in the VM's directory. Marks are something
+ * else: environment variables of the process, which name its run and its fencing watchdog.
  */
 
 import type { ChildProcess } from 'node:child_process';
@@ -24,9 +27,9 @@ import { DriverFailure, FileRefused, noLeaseText } from '../../../base/failure.t
 import { exists } from '../../../base/files.ts';
 import { CONSOLE_LOG_LIMIT, rotateInPlace, type TailOptions, tailLogs } from '../../../base/log-file.ts';
 import {
-  carries,
   findMarkedProcess,
   HELPER_ID_VARIABLE,
+  hasVariable,
   isSameProcess,
   RUN_ID_VARIABLE,
   readBootId,
@@ -51,7 +54,7 @@ import { type Answer, no } from '../probes/probe.ts';
 import { helperCommand } from './helper-script.ts';
 import { forgetKilled, noteKilled } from './killed-file.ts';
 import { type Exit, noteEnd } from './run-end.ts';
-import { requestShutdown, whyHard } from './shutdown-request.ts';
+import { killReason, requestShutdown } from './shutdown-request.ts';
 import { freezable, type RunningProcess, type Supervisor, type UnitRules } from './supervisor.ts';
 
 /** Time limit in ms for a helper script such as tap-up. */
@@ -130,9 +133,10 @@ export class DirectSupervisor implements Supervisor {
     };
     await beginConsole(this.#layout.directory(name));
     const input = this.#makeInput(name);
-    // Awaited before the process starts. A failure before that says more.
+    // Awaited later, before the process starts. If another step fails first, its error is the more useful one.
     input.catch(() => undefined);
-    // Write it before the process exists. Whatever happens next, the mark identifies the process.
+    // Record the run before the process exists. Whatever happens next, the run's id in its environment identifies the
+    // process.
     await this.#layout.updateMarker(name, (marker) => withStart(marker, cause, run));
     try {
       await this.#layout.setLink(name, 'booted', runner);
@@ -151,7 +155,7 @@ export class DirectSupervisor implements Supervisor {
         await this.#exited(name, run.id, child.exitCode, child.signalCode);
       }
     } catch (error) {
-      await this.#settle(name, run.id, undefined);
+      await this.#finishRun(name, run.id, undefined);
       if (error instanceof DriverFailure || error instanceof FileRefused) throw error;
       const message = `cannot start the runner of ${name}: ${error instanceof Error ? error.message : error}`;
       throw new DriverFailure('StartFailed', message, true, error);
@@ -174,19 +178,19 @@ export class DirectSupervisor implements Supervisor {
       }
       await this.#stopHard(name, run.id, found.pid, timeoutMs === 0 || limitMs() === 0, asked);
     }
-    await this.#settle(name, run.id, undefined);
+    await this.#finishRun(name, run.id, undefined);
   }
 
   async inspect(name: string, marker: Marker): Promise<RunningProcess | undefined> {
     const { run } = marker;
     if (run === null || this.#starting.has(name)) return undefined;
     const found = await this.#identify(name, run);
-    // If this daemon started the process, its exit event is on its way and says more.
+    // If this daemon started the process, its exit event is about to arrive, with the exit code.
     const isOwnChild = this.#children.has(run.id);
     if (found === undefined && !isOwnChild) {
       // It ended while nobody watched. A VM that a power loss of the host ended did not end on its own.
       const isLost = run.bootId !== (await readBootId());
-      await this.#settle(name, run.id, isLost ? undefined : { code: null, signal: null });
+      await this.#finishRun(name, run.id, isLost ? undefined : { code: null, signal: null });
     }
     return found;
   }
@@ -221,7 +225,7 @@ export class DirectSupervisor implements Supervisor {
     const { pid, startTicks, startedAtMs, runId } = found;
     const { fence } = this.#options;
     if (fenced) {
-      // It may have been released earlier.
+      // The watchdog may have been told to spare it when n3x released the VM earlier.
       await fence.unspare(pid);
       await fence.listProcess(name, { pid, startTicks });
     } else {
@@ -267,7 +271,7 @@ export class DirectSupervisor implements Supervisor {
   async #spare(name: string, processes: readonly ListedProcess[]): Promise<void> {
     const { fence } = this.#options;
     const marked: ListedProcess[] = [];
-    for (const one of processes) if (await carries(one.pid, FENCE_VARIABLE, fence.id)) marked.push(one);
+    for (const one of processes) if (await hasVariable(one.pid, FENCE_VARIABLE, fence.id)) marked.push(one);
     if (marked.length > 0) await fence.spare(name, marked);
   }
 
@@ -275,14 +279,16 @@ export class DirectSupervisor implements Supervisor {
     const { fence } = this.#options;
     const process =
       run?.pid == null || run.startTicks === null ? undefined : { pid: run.pid, startTicks: run.startTicks };
-    // A listed process that may not be frozen is killed. So that permission comes first, and goes last.
+    // The watchdog kills a listed process that it may not freeze. So grant the permission to freeze before listing, and
+    // unlist before withdrawing it.
     if (process !== undefined && !rules.fenced) await this.#unfence(name, process);
     await fence.keepFreezing(name, freezable(run, rules));
     if (process === undefined || !rules.fenced) return process !== undefined;
     if (fence.knows('spared', String(process.pid))) await fence.unspare(process.pid);
     if (fence.knowsProcess(name, process)) return true;
     // A process that was started under the watchdog carries its mark. Any other must be listed, and so must one that was spared.
-    if (isChanging || !(await carries(process.pid, FENCE_VARIABLE, fence.id))) await fence.listProcess(name, process);
+    if (isChanging || !(await hasVariable(process.pid, FENCE_VARIABLE, fence.id)))
+      await fence.listProcess(name, process);
     return true;
   }
 
@@ -293,7 +299,7 @@ export class DirectSupervisor implements Supervisor {
     if (fence.knows('processes', name)) await fence.unlistProcess(name);
   }
 
-  /** The only process of a microVM without a marker. */
+  /** Finds the process of a microVM that n3x does not manage. Rejects if there are several. */
   async #findForeign(name: string): Promise<ForeignProcess | undefined> {
     const found = await findForeignProcesses(this.#layout.directory(name));
     if (found.length < 2) return found[0];
@@ -391,7 +397,7 @@ export class DirectSupervisor implements Supervisor {
 
   async #exited(name: string, runId: string, code: number | null, signal: string | null): Promise<void> {
     try {
-      await this.#settle(name, runId, { code, signal });
+      await this.#finishRun(name, runId, { code, signal });
     } catch (error) {
       this.#options.log('microvm.exitNotRecorded', { vm: name, error: String(error) });
     }
@@ -400,23 +406,23 @@ export class DirectSupervisor implements Supervisor {
   }
 
   /** Records the end of a run and releases its resources. Happens once per run, no matter who sees the end first. */
-  #settle(name: string, runId: string, exit: Exit | undefined): Promise<void> {
+  #finishRun(name: string, runId: string, exit: Exit | undefined): Promise<void> {
     const underWay = this.#settling.get(runId);
     if (underWay !== undefined || this.#isClosed) return underWay ?? Promise.resolve();
-    const settling = this.#settleOnce(name, runId, exit).finally(() => this.#settling.delete(runId));
+    const settling = this.#finishRunOnce(name, runId, exit).finally(() => this.#settling.delete(runId));
     this.#settling.set(runId, settling);
     return settling;
   }
 
-  async #settleOnce(name: string, runId: string, exit: Exit | undefined): Promise<void> {
+  async #finishRunOnce(name: string, runId: string, exit: Exit | undefined): Promise<void> {
     if (!(await exists(this.#layout.directory(name)))) return;
     const claim = await this.#layout.claim(name);
-    const over = claim.kind === 'managed' ? claim.marker.run : null;
-    if (over === null || over.id !== runId) return;
-    if (await exists(join(over.runner, 'bin/virtiofsd-run'))) await stopVirtiofs(runId);
+    const endedRun = claim.kind === 'managed' ? claim.marker.run : null;
+    if (endedRun === null || endedRun.id !== runId) return;
+    if (await exists(join(endedRun.runner, 'bin/virtiofsd-run'))) await stopVirtiofs(runId);
     for (const { down } of HELPERS) {
       if (down === undefined) continue;
-      const script = join(over.runner, 'bin', down);
+      const script = join(endedRun.runner, 'bin', down);
       if (!(await exists(script))) continue;
       const { code, stderr } = await this.#exec([script], {
         cwd: this.#layout.directory(name),
@@ -426,9 +432,9 @@ export class DirectSupervisor implements Supervisor {
     }
     await this.#layout.removeLink(name, 'booted');
     await this.#options.fence.unlistProcess(name);
-    if (over.pid !== null) await this.#options.fence.unspare(over.pid);
+    if (endedRun.pid !== null) await this.#options.fence.unspare(endedRun.pid);
     // Do this last. If the daemon is killed before it, the run is still on record and its end is handled again.
-    await noteEnd(this.#options, name, over, exit);
+    await noteEnd(this.#options, name, endedRun, exit);
   }
 
   /**
@@ -446,6 +452,7 @@ export class DirectSupervisor implements Supervisor {
     }
   }
 
+  /** Asks the guest to shut down, and waits for that up to the limit. Returns whether it could be asked. */
   async #stopGently(name: string, run: Run, pid: number, timeoutMs: number, limitMs: () => number): Promise<boolean> {
     const askedAt = performance.now();
     const request = await requestShutdown(this.#exec, this.#layout.directory(name), run.runner, pid, timeoutMs);
@@ -455,12 +462,12 @@ export class DirectSupervisor implements Supervisor {
     return true;
   }
 
-  async #stopHard(name: string, runId: string, pid: number, isWanted: boolean, asked: boolean): Promise<void> {
-    const signals: readonly (keyof typeof GRACE_MS)[] = isWanted ? ['SIGKILL'] : ['SIGTERM', 'SIGKILL'];
+  async #stopHard(name: string, runId: string, pid: number, isKillRequested: boolean, asked: boolean): Promise<void> {
+    const signals: readonly (keyof typeof GRACE_MS)[] = isKillRequested ? ['SIGKILL'] : ['SIGTERM', 'SIGKILL'];
     for (const signal of signals) {
       // Check again before each signal. A pid that fails the check is never signalled.
       if (await this.#waitGone(name, runId, () => 0)) return;
-      if (!isWanted) this.#options.log('microvm.stoppedHard', { vm: name, pid, signal, ...whyHard(asked) });
+      if (!isKillRequested) this.#options.log('microvm.stoppedHard', { vm: name, pid, signal, ...killReason(asked) });
       signalGroup(pid, signal);
       const deadline = performance.now() + GRACE_MS[signal];
       if (await this.#waitGone(name, runId, () => deadline)) return;

@@ -1,6 +1,7 @@
 /**
- * microvm.nix's scripts give taps and devices to the user `microvm` and the group `kvm`, which its host module creates.
- * On a host without that user, VMs run as n3xd's user, so the scripts must name that one.
+ * Adapts microvm.nix's helper scripts to this host. They give taps and devices to the user `microvm` and the group
+ * `kvm`, which its host module creates. On a host without that user, VMs run as n3xd's user, so the scripts must name
+ * that user instead.
  */
 import { readFile } from '../../../base/disk.ts';
 import type { Layout } from '../../microvm/layout.ts';

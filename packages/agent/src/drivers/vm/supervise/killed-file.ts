@@ -1,4 +1,7 @@
-/** `killed.json`, in a VM's state directory: its last stop had to kill it. Earlier versions of n3xd ignore the file. */
+/**
+ * Reads and writes `killed.json` in a VM's state directory, which records that the last stop had to kill the VM.
+ * Earlier versions of n3xd ignore the file.
+ */
 
 import { parseJson } from '@n3x/core/base/json';
 import { type Killed, killedSchema } from '@n3x/core/model/vm/killed';
@@ -14,12 +17,15 @@ export async function readKilled(layout: Layout, name: string): Promise<Killed |
   return killedSchema.safeParse(parseJson((await layout.readFile(name, FILE)) ?? '')).data;
 }
 
-/** Call this when the stop of a running process begins. */
+/** Removes the record. Call this when the stop of a running process begins. */
 export async function forgetKilled(layout: Layout, name: string): Promise<void> {
   await discard(layout.path(name, FILE));
 }
 
-/** Call this before the signal, so that whoever sees the VM stopped also sees how. A limit of 0 asks for the kill. */
+/**
+ * Records a kill. Call this before the signal, so that whoever sees the VM stopped also sees how. With a limit of 0 the
+ * kill was requested, and is not recorded.
+ */
 export async function noteKilled(
   layout: Layout,
   name: string,

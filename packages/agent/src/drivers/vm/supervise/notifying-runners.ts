@@ -9,7 +9,7 @@ const REMEMBERED = 256;
 export class NotifyingRunners {
   readonly #known = new Map<string, boolean>();
 
-  /** Whether the runner with this store path does it. */
+  /** Whether the runner with this store path forwards notifications. */
   async has(runner: string): Promise<boolean> {
     const known = this.#known.get(runner);
     if (known !== undefined) return known;

@@ -1,3 +1,7 @@
+/**
+ * Records the end of a run, which is one process of a VM: whether it ended by itself, and whether the fencing watchdog
+ * ended it.
+ */
 import { crashIn } from '@n3x/core/model/vm/console-signs';
 import { isFull } from '../../../base/files.ts';
 import { discard, unlessRefused } from '../../../base/guarded-files.ts';
@@ -7,10 +11,10 @@ import type { Layout } from '../../microvm/layout.ts';
 import type { Run } from '../../microvm/marker.ts';
 import { consoleEnd } from '../console/console.ts';
 
-/** Name of that file, in the VM's state directory. */
+/** The file in the VM's state directory that shows that the fencing watchdog ended the last process. */
 const LEASE_LOST_FILE = 'lease-lost';
 
-/** Steps, in ms, of the times at which processes start. */
+/** Resolution in ms of the kernel's start times of processes. */
 const CLOCK_STEP_MS = 10;
 
 /** How a process ended, as far as anybody saw it. */
@@ -24,12 +28,12 @@ export async function hasLostLease(layout: Layout, name: string): Promise<boolea
   return await layout.has(name, LEASE_LOST_FILE);
 }
 
-/** Forgets that it did. */
+/** Removes the record that the fencing watchdog ended the last process. */
 export async function forgetLostLease(layout: Layout, name: string): Promise<void> {
   await discard(layout.path(name, LEASE_LOST_FILE));
 }
 
-/** The run of a VM is over. `exit` is missing if n3xd stopped it, or its host lost power. May be repeated. */
+/** Records the end of a VM's run. `exit` is missing if n3xd stopped it, or its host lost power. May be repeated. */
 export async function noteEnd(
   { layout, fence }: { readonly layout: Layout; readonly fence: FenceDirectory },
   name: string,
@@ -44,8 +48,12 @@ export async function noteEnd(
   const crash = crashed && ({ code: null, signal: crashed, unhealthy: true } as const);
   await layout.noteMarker(name, (marker) => {
     if (marker.run?.id !== run.id) return marker;
-    const isOwn = exit !== undefined && !isFenced && !marker.run.stopping;
-    return { ...marker, run: null, ...(isOwn ? { lastExit: { ...exit, ...crash, atMs: layout.markerMs() } } : {}) };
+    const endedByItself = exit !== undefined && !isFenced && !marker.run.stopping;
+    return {
+      ...marker,
+      run: null,
+      ...(endedByItself ? { lastExit: { ...exit, ...crash, atMs: layout.markerMs() } } : {}),
+    };
   });
 }
 

@@ -14,7 +14,7 @@ import { pause } from '../../../base/waiting.ts';
 import { shutDownByAgent } from '../../guest-agent/shutdown.ts';
 
 /**
- * Time in ms between two requests, at first and at most. The gap is large enough that no guest takes a repeat for a
+ * Time in ms between two requests: initial and maximum. The gap is large enough that no guest takes a repeat for a
  * forced shutdown.
  */
 const FIRST_REPEAT_MS = 3000;
@@ -24,7 +24,7 @@ const REPEAT_GROWTH = 1.5;
 const AGENT_MS = 2000;
 
 /**
- * Runs the runner's shutdown script repeatedly until `timeoutMs` have passed. Returns a function that stops this.
+ * Runs the runner's shutdown script repeatedly until `timeoutMs` have passed. Returns a controller that stops this.
  * Undefined when the runner has no script, because its hypervisor has no graceful shutdown. Only the end of the process
  * shows that the guest complied.
  */
@@ -45,7 +45,7 @@ export async function requestShutdown(
 }
 
 /** Why a guest was killed, for the log: it was `asked` to shut down but did not, or could not be asked. */
-export function whyHard(asked: boolean): { readonly message: string } {
+export function killReason(asked: boolean): { readonly message: string } {
   return {
     message: asked
       ? 'it did not shut down in time'

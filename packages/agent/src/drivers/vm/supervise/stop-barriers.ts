@@ -61,7 +61,8 @@ export class StopBarriers {
       '-c',
       ':',
     ]);
-    // The order also applies to starts: the barrier would wait for a guest that has yet to notify systemd, and a new n3xd for the barrier.
+    // Start it regardless of its order, which also applies to starts. Otherwise the barrier would wait for a guest that
+    // has yet to notify systemd, and a new n3xd for the barrier.
     await this.#run(name, ['systemctl', 'start', '--no-block', '--job-mode=ignore-dependencies', barrierOf(name)]);
   }
 

@@ -38,7 +38,7 @@ async function isSystemdInit(): Promise<boolean> {
 async function whyNoSystemd(stateDir: string, run: Exec, booted: () => Promise<boolean>): Promise<string | undefined> {
   if (!(await booted())) return 'systemd is not the init of this host';
   const unit = await run(['systemctl', 'cat', '--no-pager', 'microvm@.service'], { timeoutMs: CALL_TIMEOUT_MS });
-  // The choice lasts as long as n3xd, so a guess is worse than another start.
+  // The choice lasts as long as n3xd runs, so failing to start is better than guessing.
   if (unit.timedOut)
     throw new N3xError(ERROR_CODES.timeout, 'systemd does not say whether it has microvm@.service: start n3xd again');
   if (unit.code !== 0) return "there is no microvm@.service: this host does not use microvm.nix's host module";

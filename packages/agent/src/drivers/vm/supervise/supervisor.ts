@@ -9,7 +9,7 @@ import type { FreezableRun } from '../../fence/fence-directory.ts';
 import type { Marker, Run, StartCause } from '../../microvm/marker.ts';
 import type { Answer } from '../probes/probe.ts';
 
-/** What of a VM's spec and lease decides how its process is watched. */
+/** The parts of a VM's spec and lease that decide how its process is supervised and fenced. */
 export type UnitRules = Pick<StartCause, 'fenced' | 'notified' | 'stopSeconds'> & {
   readonly freezes?: boolean;
   readonly graceMs?: number;
@@ -34,8 +34,8 @@ export interface Supervisor {
    */
   start(name: string, runner: string, cause: StartCause): Promise<void>;
   /**
-   * Asks the guest to shut down, and kills it after `timeoutMs`, or immediately with 0. `limitMs` tells the limit that
-   * applies by now, so that a user can shorten it for a guest that hangs. Resolves once nothing of it runs.
+   * Asks the guest to shut down, and kills it after `timeoutMs`, or immediately with 0. `limitMs` returns the current
+   * limit, so that a user can shorten it for a guest that hangs. Resolves once nothing of the VM runs.
    */
   stop(name: string, timeoutMs: number, limitMs?: () => number): Promise<void>;
   /** The process of a VM, found by inspecting the host. */
@@ -51,8 +51,9 @@ export interface Supervisor {
   /** Releases the process of a VM that n3x no longer manages. The process keeps running. */
   letGo(name: string, run: Run | null): Promise<void>;
   /**
-   * Registers a running VM with the fencing watchdog, or takes it off. Call it repeatedly, in case the host has lost
-   * that. Resolves with whether the rules are in force. `isChanging`: the process may have begun under other rules.
+   * Registers a running VM with the fencing watchdog, or unregisters it, as `rules` say. Call it repeatedly, in case
+   * the host has lost the registration. Resolves with whether the rules are in force. `isChanging` means that the
+   * process may have started under other rules.
    */
   keepFenced(name: string, marker: Marker, rules: UnitRules, isChanging?: boolean): Promise<boolean>;
   /** Removes the host's settings for a VM that is being removed. */

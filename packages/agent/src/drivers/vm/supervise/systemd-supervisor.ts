@@ -29,7 +29,7 @@ import { type Answer, no } from '../probes/probe.ts';
 import { forgetKilled, noteKilled } from './killed-file.ts';
 import { NotifyingRunners } from './notifying-runners.ts';
 import { type Exit, noteEnd } from './run-end.ts';
-import { requestShutdown, whyHard } from './shutdown-request.ts';
+import { killReason, requestShutdown } from './shutdown-request.ts';
 import { freezable, type RunningProcess, type Supervisor, type UnitRules } from './supervisor.ts';
 import { changeUnit, restoreUnit } from './unit-drop-in.ts';
 import { exitOf, isOver, parseUnit, UNIT_PROPERTIES, type UnitState } from './unit-state.ts';
@@ -72,7 +72,10 @@ export class SystemdSupervisor implements Supervisor {
   readonly #exec: Exec;
   readonly #runtimeUnits: string;
   readonly #starting = new Set<string>();
-  /** While a receiver starts: the runner that its switched guest has booted. Every other start uses `current`. */
+  /**
+   * The runner to boot instead of `current`, by VM. Set only while the receiver of a live migration starts, for a guest
+   * that has switched to a newer system since its boot.
+   */
   readonly #earlierRunners = new Map<string, string>();
   /** Whether runners notify systemd, by store path. */
   readonly #notifying = new NotifyingRunners();
@@ -93,7 +96,7 @@ export class SystemdSupervisor implements Supervisor {
     this.#starting.add(name);
     try {
       if (runner !== (await this.#layout.readLink(name, 'current'))) this.#earlierRunners.set(name, runner);
-      // Before any of its processes can run.
+      // Register it with the fencing watchdog before any of its processes can run.
       if (cause.fenced) await this.#fence.listUnit(unitOf(name));
       else await this.#fence.unlistUnit(unitOf(name));
       const run: Run = {
@@ -120,7 +123,7 @@ export class SystemdSupervisor implements Supervisor {
       if (why !== undefined) {
         await this.#systemctl(['stop', '--no-block', unitOf(name)]);
         // It stays registered with the fencing watchdog, because some of its processes may still be ending.
-        await this.#over(name, undefined);
+        await this.#finishRun(name, undefined);
         throw new DriverFailure('StartFailed', `${unitOf(name)} does not start: ${why}`, true);
       }
     } finally {
@@ -158,7 +161,7 @@ export class SystemdSupervisor implements Supervisor {
     await this.#systemctl(['stop', '--no-block', unitOf(name)]);
     if ((await this.#show(name)).mainPid > 0) {
       if (timeoutMs > 0 && limitMs() > 0)
-        this.#log('microvm.stoppedHard', { vm: name, signal: 'SIGKILL', ...whyHard(asked) });
+        this.#log('microvm.stoppedHard', { vm: name, signal: 'SIGKILL', ...killReason(asked) });
       await this.#systemctl(['kill', '--signal=SIGKILL', unitOf(name)]);
     }
     if (
@@ -170,7 +173,7 @@ export class SystemdSupervisor implements Supervisor {
     ) {
       throw new DriverFailure('StopFailed', `${unitOf(name)} does not stop`, true);
     }
-    await this.#over(name, undefined);
+    await this.#finishRun(name, undefined);
     await this.#fence.unlistUnit(unitOf(name));
   }
 
@@ -185,12 +188,15 @@ export class SystemdSupervisor implements Supervisor {
     if (marker.run !== null && isOver(unit)) {
       // A VM that a power loss or a shutdown of the host ended did not end on its own.
       const isLost = marker.run.bootId !== (await readBootId()) || (await isShuttingDown(this.#exec, async () => true));
-      await this.#over(name, isLost ? undefined : exitOf(unit));
+      await this.#finishRun(name, isLost ? undefined : exitOf(unit));
     }
     return undefined;
   }
 
-  /** The list may be older than a marker. So it only shows which VMs are unchanged, and never ends a run. */
+  /**
+   * Lists all units once, and returns an `inspect` that uses the list. The list may be older than a marker, so it only
+   * confirms unchanged VMs, and never ends a run.
+   */
   async survey(): Promise<Supervisor['inspect']> {
     // A pattern finds only loaded units. The others have no process.
     const listed = (await this.#properties('*', 'Id,MainPID,InvocationID')).split('\n\n').map(parseUnit);
@@ -307,7 +313,9 @@ export class SystemdSupervisor implements Supervisor {
     return why === undefined;
   }
 
-  /** Tells the watchdog which process is the VM's, so that it can say whether it has ended that. */
+  /**
+   * Tells the fencing watchdog which process is the VM's, so that it can later say whether it has ended that process.
+   */
   async #listMain(name: string, run: Run | null): Promise<void> {
     const unit = unitOf(name);
     const main = run?.pid == null || run.startTicks === null ? undefined : { pid: run.pid, startTicks: run.startTicks };
@@ -321,15 +329,15 @@ export class SystemdSupervisor implements Supervisor {
   async #forbidRestarts(name: string, rules: UnitRules): Promise<void> {
     const why = await this.#changeUnit(name, rules, true);
     if (why === undefined) return;
-    await this.#over(name, undefined);
+    await this.#finishRun(name, undefined);
     throw new DriverFailure('StartFailed', `cannot stop systemd from restarting ${unitOf(name)}: ${why}`, true);
   }
 
   /**
-   * Ensures that n3x's drop-in is in force. Returns the obstacle if it is not. With `asks`, it also asks systemd whether that has
-   * loaded the file: an earlier n3xd may have ended between the write and the reload.
+   * Ensures that n3x's drop-in is in force. Returns the reason if it is not. If the last argument is true, it also
+   * checks that systemd has loaded the file: an earlier n3xd may have ended between the write and the reload.
    */
-  async #changeUnit(name: string, rules: UnitRules, asks = false): Promise<string | undefined> {
+  async #changeUnit(name: string, rules: UnitRules, checksLoaded = false): Promise<string | undefined> {
     const { fenced, notified, stopSeconds } = rules;
     // If a daemon hangs between its decision and the start, the deadline may pass first. The gate then prevents the
     // start.
@@ -344,7 +352,7 @@ export class SystemdSupervisor implements Supervisor {
       const environment = this.#options.environment?.();
       const start = { gate, command, runner, shutdown, stopSeconds, notifies, environment };
       const isChanged = await changeUnit(this.#runtimeUnits, unitOf(name), start);
-      if (!isChanged && !(asks && (await this.#needsReload(name)))) return undefined;
+      if (!isChanged && !(checksLoaded && (await this.#needsReload(name)))) return undefined;
       const { code, stderr, spawnError } = await this.#systemctl(['daemon-reload']);
       if (code === 0) return undefined;
       // Otherwise the next check would assume that systemd has loaded the file.
@@ -402,7 +410,10 @@ export class SystemdSupervisor implements Supervisor {
     return { pid: unit.mainPid, startedAtMs };
   }
 
-  /** A unit that was started without n3x's drop-ins has made `booted` as the VMs' user. Returns the runner. */
+  /**
+   * Recreates the link `booted` from `current`, and returns the runner. A unit that was started without n3x's drop-ins
+   * has made that link as the VMs' user.
+   */
   async #takeBooted(name: string): Promise<string | undefined> {
     const runner = await this.#layout.readLink(name, 'current');
     if (runner === undefined) return undefined;
@@ -412,7 +423,7 @@ export class SystemdSupervisor implements Supervisor {
     return runner;
   }
 
-  /** Why the unit does not start. Undefined once its process runs. */
+  /** Waits until the unit's process runs. Returns undefined then, or else why the unit does not start. */
   async #waitStarted(name: string, runner: string, checkedBefore: string): Promise<string | undefined> {
     let last: UnitState | undefined;
     // A result from before this start says nothing about it. systemd forgets a unit that has failed before and loads it
@@ -432,7 +443,7 @@ export class SystemdSupervisor implements Supervisor {
     if (last !== undefined && last.mainPid > 0) {
       const claim = await this.#layout.claim(name);
       if (claim.kind === 'managed') await this.#adopt(name, last, claim.marker);
-      // The units create this link themselves, but n3x must root it.
+      // The units create this link themselves, but n3x must make it a garbage collection root.
       await this.#layout.setLink(name, 'booted', runner);
       return undefined;
     }
@@ -453,7 +464,8 @@ export class SystemdSupervisor implements Supervisor {
     }
   }
 
-  async #over(name: string, exit: Exit | undefined): Promise<void> {
+  /** Stops the helper units after a run, and records its end. */
+  async #finishRun(name: string, exit: Exit | undefined): Promise<void> {
     // These units clean up after themselves, with scripts in `booted`. They stay active when the VM ends on its own.
     await this.#systemctl(['stop', ...HELPERS.map((helper) => `${helper}@${name}.service`)]);
     // The last one removes `booted` itself, and fails if that no longer exists.

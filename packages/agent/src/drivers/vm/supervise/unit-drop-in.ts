@@ -69,8 +69,8 @@ function textOf({ gate, command, shutdown, stopSeconds = 0, notifies, environmen
 }
 
 /**
- * Root runs scripts below `booted`, so the VMs' user must not own that link. microvm.nix's unit makes it as that user,
- * and its name is free for a moment.
+ * Returns the drop-in that makes root create the link `booted`. Root runs scripts below it, so the VMs' user must not
+ * own it. microvm.nix's unit makes it as that user, and leaves its name free for a moment.
  */
 function setBootedText({ runner }: UnitStart): string {
   const target = runner === undefined ? '"$(readlink current)"' : '"$0"';

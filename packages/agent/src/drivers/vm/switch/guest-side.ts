@@ -1,4 +1,7 @@
-/** The calls of `guest-switch.sh` in a guest. Root in the guest writes the answers, so they are cut and checked. */
+/**
+ * Drives a switch from inside the guest, by running `guest-switch.sh` through the guest agent. A switch activates a new
+ * NixOS system in a running guest. Root in the guest controls the answers, so they are truncated and validated.
+ */
 import { backoffDelay } from '@n3x/core/base/backoff';
 import { UNITS_FUNCTIONS } from '@n3x/core/guest/boot-problems';
 import { FAILED_UNITS_MAX, UNIT_NAME } from '@n3x/core/model/vm/console-signs';
@@ -14,17 +17,17 @@ import { READ_ACTIVATION } from '../../system/read-activation.ts';
 const SCRIPT = [READ_ACTIVATION, UNITS_FUNCTIONS, scriptText(new URL('guest-switch.sh', import.meta.url))].join('\n');
 const HERE = '/run/n3x-switch';
 
-/** Time in ms for one turn at the agent, and for one that only reads. */
+/** Time limits in ms for one exchange with the guest agent, and for one that only reads. */
 const TURN_MS = 60_000;
 const READ_MS = 10_000;
 /** Time in ms for all attempts at one call. It outlasts a freeze of the guest's file systems. */
 const PATIENCE_MS = 90_000;
-/** The same for a port that no agent has open. An agent that restarts is back by then. */
+/** Time in ms for all attempts while no agent has the port open. An agent that restarts is back by then. */
 const NO_AGENT_MS = 5_000;
 
 const MODULE = "import n3x's nixosModules.guest-switch into a guest from your own flake";
 
-/** The guest must reboot instead. The message follows "because". */
+/** Thrown when a guest cannot switch live and must reboot instead. The message is worded to follow "because". */
 export class CannotSwitch extends Error {}
 
 /** What a guest has noted about a switch. */
@@ -50,7 +53,10 @@ export function readLog(text: string): GuestLog {
   return { phase, units: { failed, failedBefore }, skipped, problem: textAfter('problem') };
 }
 
-/** A frozen guest refuses most commands, which must not pass for a missing file or a blocked command. */
+/**
+ * Runs `work`, or throws `Busy` if the guest's file systems are frozen. A frozen guest refuses most commands, which
+ * must not be mistaken for a missing file or a blocked command.
+ */
 async function whenThawed<T>(agent: GuestAgent, work: () => Promise<T>): Promise<T> {
   if ((await unlessRefused(agent.execute('guest-fsfreeze-status'))) === 'frozen') throw new AgentFailure('Busy');
   return await work();
@@ -70,14 +76,17 @@ export class GuestSide {
     this.#signal = signal;
   }
 
-  /** Installs the script. Returns those of the store paths, by name, that the guest lacks, and its room for them in bytes. */
+  /**
+   * Installs the script. Returns the names of the store paths that the guest lacks (`missing`), and its free space for
+   * them in bytes (`room`).
+   */
   async prepare(
     to: string,
     times: SwitchTimes,
     names: readonly string[],
   ): Promise<{ missing: string[]; room: number }> {
     const file = `${HERE}/${this.#id}.sh`;
-    const said = await this.#run(`PATH=/run/booted-system/sw/bin:$PATH
+    const reply = await this.#run(`PATH=/run/booted-system/sw/bin:$PATH
 mkdir -p -m 700 ${HERE} && cat >${file} <<'N3X_END' || exit
 here=${HERE} id=${this.#id} to=${to} activation=${times.activationSeconds} seconds=${times.timerSeconds} units_max=${FAILED_UNITS_MAX}
 ${SCRIPT}
@@ -85,7 +94,7 @@ N3X_END
 exec /bin/sh ${file} prepare <<'N3X_END'
 ${[...names, 'N3X_END'].join('\n')}
 `);
-    const [first = '', ...rest] = said.split('\n');
+    const [first = '', ...rest] = reply.split('\n');
     if (first === 'unable') throw new CannotSwitch(`its running system lacks system.switch.enable: ${MODULE}`);
     if (first === 'writable') throw new CannotSwitch('its store has a writable overlay');
     const room = /^room (\d{1,15})$/.exec(first)?.[1];
@@ -98,10 +107,10 @@ ${[...names, 'N3X_END'].join('\n')}
   /** Sends the next part of the archive. Each has its own file, so a repetition does no harm. */
   async send(part: Buffer): Promise<void> {
     const path = `${HERE}/parts/${this.#id}.${String(this.#parts++).padStart(7, '0')}`;
-    await this.#patiently((agent) => agent.write(path, part));
+    await this.#withRetries((agent) => agent.write(path, part));
   }
 
-  /** Arms the timer, and starts the activation. */
+  /** Arms the timer that reverts the switch, and starts the activation. */
   async begin(): Promise<void> {
     await this.#run(`exec /bin/sh ${HERE}/${this.#id}.sh begin`);
   }
@@ -111,7 +120,7 @@ ${[...names, 'N3X_END'].join('\n')}
     await this.#run(`exec /bin/sh ${HERE}/${this.#id}.sh keep`);
   }
 
-  /** Makes one attempt. Rejects with an `AgentFailure`. */
+  /** Reads the guest's log of the switch, without retries. Rejects with an `AgentFailure`. */
   async read(): Promise<GuestLog> {
     const path = `${HERE}/${this.#id}.log`;
     const text = await withAgent(this.#guest, READ_MS, (agent) =>
@@ -121,15 +130,15 @@ ${[...names, 'N3X_END'].join('\n')}
   }
 
   async #run(script: string): Promise<string> {
-    // Two turns, so that a freeze between them does not start a second script.
-    const pid = await this.#patiently((agent) => agent.start(script));
-    const { code, said, output } = await this.#patiently((agent) => agent.ended(pid));
+    // Start and wait in separate exchanges, so that a retry after a freeze does not start a second script.
+    const pid = await this.#withRetries((agent) => agent.start(script));
+    const { code, said, output } = await this.#withRetries((agent) => agent.ended(pid));
     if (code !== 0)
       throw new CannotSwitch(`a script of the switch has failed in the guest: ${said || 'no reason given'}`);
     return output;
   }
 
-  async #patiently<T>(work: (agent: GuestAgent) => Promise<T>): Promise<T> {
+  async #withRetries<T>(work: (agent: GuestAgent) => Promise<T>): Promise<T> {
     const beganMs = performance.now();
     for (let attempts = 1; ; attempts += 1) {
       this.#signal.throwIfAborted();
@@ -144,7 +153,10 @@ ${[...names, 'N3X_END'].join('\n')}
   }
 }
 
-/** Undefined if another attempt may succeed. Throws any error that does not come from the agent. */
+/**
+ * Returns why to stop retrying, or undefined if another attempt may succeed. Throws any error that does not come from
+ * the agent.
+ */
 function reasonToGiveUp(error: unknown, waitedMs: number): string | undefined {
   if (error instanceof CommandRefused) return `its guest agent refuses: ${error.message}`;
   if (!(error instanceof AgentFailure)) throw error;

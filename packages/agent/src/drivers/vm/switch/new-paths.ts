@@ -1,4 +1,4 @@
-/** The store paths of a guest's new system, as an archive of those that the guest lacks. */
+/** Finds the store paths of a guest's new system, and sends those that the guest lacks as an archive. */
 import { basename, join } from 'node:path';
 import { Readable } from 'node:stream';
 import { createGzip } from 'node:zlib';
@@ -26,12 +26,15 @@ export interface Closure {
 }
 
 /** Runs a tool, and rejects with {@link CannotSwitch} if it fails. */
-async function must(argv: readonly [string, ...string[]], options: Omit<RunOptions, 'timeoutMs'>): Promise<RunResult> {
+async function runOrThrow(
+  argv: readonly [string, ...string[]],
+  options: Omit<RunOptions, 'timeoutMs'>,
+): Promise<RunResult> {
   const result = await exec(argv, { env: toolEnvironment(), timeoutMs: TOOL_MS, isExpendable: true, ...options });
   options.signal?.throwIfAborted();
   if (result.code === 0) return result;
-  const said = result.spawnError ?? result.stderr.trim().split('\n', 1)[0];
-  throw new CannotSwitch(`its host cannot read the new store paths: ${argv[0]}: ${said}`);
+  const reason = result.spawnError ?? result.stderr.trim().split('\n', 1)[0];
+  throw new CannotSwitch(`its host cannot read the new store paths: ${argv[0]}: ${reason}`);
 }
 
 /** Removes what {@link findClosure} has left in a VM's directory. */
@@ -39,13 +42,14 @@ export async function removeUnpacked(directory: string): Promise<void> {
   const path = join(directory, UNPACKED);
   if (!(await exists(path))) return;
   // Only root can remove files from read-only directories.
-  if (process.getuid?.() !== 0) await must(['chmod', '-R', 'u+w', path], {});
+  if (process.getuid?.() !== 0) await runOrThrow(['chmod', '-R', 'u+w', path], {});
   await rm(path, { recursive: true, force: true });
 }
 
 /**
- * A store disk does not refer to its content. So a host that has copied the runner, or has collected its garbage, has the system
- * only in that image.
+ * Finds the closure of a system in this host's store, or else unpacks it from the store disk. A store disk has no Nix
+ * references to its content. So a host that has copied the runner, or has collected its garbage, has the system only in
+ * that image.
  */
 export async function findClosure(
   nix: NixOptions,
@@ -61,19 +65,19 @@ export async function findClosure(
   // With this variable, the next daemon ends the tool if this one is killed.
   const options = { env: { ...toolEnvironment(), [BUILD_VARIABLE]: directory }, signal };
   if (storeDisk.endsWith('.erofs'))
-    await must(['fsck.erofs', `--extract=${unpacked}`, '--preserve-perms', storeDisk], options);
-  else await must(['unsquashfs', '-no-progress', '-no-xattrs', '-dest', unpacked, storeDisk], options);
+    await runOrThrow(['fsck.erofs', `--extract=${unpacked}`, '--preserve-perms', storeDisk], options);
+  else await runOrThrow(['unsquashfs', '-no-progress', '-no-xattrs', '-dest', unpacked, storeDisk], options);
   return { directory: unpacked, names: (await readdir(unpacked)).filter((name) => STORE_NAME.test(name)) };
 }
 
-function listed({ directory, names }: Closure): Pick<RunOptions, 'cwd' | 'input'> {
+function namesAsInput({ directory, names }: Closure): Pick<RunOptions, 'cwd' | 'input'> {
   return { cwd: directory, input: Readable.from(names.map((name) => `${name}\0`)) };
 }
 
 /** The size of store paths in bytes, once they are unpacked. */
 export async function sizeOf(paths: Closure, signal: AbortSignal): Promise<number> {
   const argv = ['du', '--bytes', '--summarize', '--total', '--files0-from=-'] as const;
-  const { stdout } = await must(argv, { ...listed(paths), signal });
+  const { stdout } = await runOrThrow(argv, { ...namesAsInput(paths), signal });
   return Number.parseInt(stdout.trim().split('\n').at(-1) ?? '', 10);
 }
 
@@ -85,7 +89,7 @@ export async function sendPaths(
 ): Promise<number> {
   const gzip = createGzip({ level: 3, chunkSize: PART_BYTES });
   const argv = ['tar', '-c', '--owner=0', '--group=0', '--numeric-owner', '--null', '--files-from=-'] as const;
-  must(argv, { ...listed(paths), output: gzip, signal }).then(
+  runOrThrow(argv, { ...namesAsInput(paths), output: gzip, signal }).then(
     () => gzip.end(),
     (error: Error) => gzip.destroy(error),
   );

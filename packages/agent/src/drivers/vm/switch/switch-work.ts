@@ -1,4 +1,8 @@
-/** The work for one switch of one guest: it sends the new system, and then follows the guest until the switch is decided. */
+/**
+ * Runs one switch, which activates a new NixOS system in a running guest without a reboot. It sends the new system, and
+ * then polls the guest until the system is kept, reverted or refused. Until it is kept, the system is on trial, and a
+ * timer in the guest can revert it.
+ */
 import { basename } from 'node:path';
 import { backoffDelay } from '@n3x/core/base/backoff';
 import { describeError } from '@n3x/core/base/errors';
@@ -23,7 +27,7 @@ import { findClosure, removeUnpacked, sendPaths, sizeOf } from './new-paths.ts';
 const SEND_MS = 900_000;
 /** Time in ms that a new daemon waits for a guest's first answer, before the time limit of the switch counts. */
 const UNKNOWN_MS = 30_000;
-/** The first and the longest pause in ms between two questions to a guest. */
+/** The first and the maximum pause in ms between two polls of a guest. */
 const POLL_MS = [100, 500] as const;
 const MIB = 1_048_576;
 
@@ -37,24 +41,30 @@ export interface SwitchContext {
   onChange(): void;
 }
 
-/** What only a guest or this daemon knows about an open switch. */
+/** The progress of an unfinished switch. It is held in memory only, not in the switch's record. */
 export interface Progress extends Omit<GuestLog, 'phase'> {
   readonly phase: 'sending' | 'interrupted' | 'unknown' | 'activating' | 'trial';
+  /** The message of a failing probe during the trial. */
   readonly probeSaid?: string | undefined;
 }
 
-/** One switch, as its work sees it. */
+/** An unfinished switch, as the functions of this file read and update it. */
 export interface OpenSwitch {
   readonly guest: GuestProcess;
   readonly record: SwitchRecord;
   readonly progress: Progress | undefined;
-  /** Fires when another switch has replaced it, or its process has ended. */
+  /** Fires when another switch has replaced this one, or the guest's process has ended. */
   readonly signal: AbortSignal;
-  /** Changes the record. Does nothing after the signal. */
+  /** Stores a change in the record. Does nothing once `signal` has fired. */
   note(change: Partial<SwitchRecord>): Promise<void>;
+  /** Publishes the progress, without storing it. */
   show(progress: Progress): void;
 }
 
+/**
+ * Returns the system to switch to, and protects its runner from garbage collection. Throws `CannotSwitch` if the guest
+ * cannot switch to it.
+ */
 async function systemOf({ layout }: SwitchContext, { guest, record }: OpenSwitch): Promise<RunnerSystem> {
   const booted = await layout.readLink(guest.name, 'booted');
   if (booted === undefined) throw new CannotSwitch('its host does not know which runner it has booted');
@@ -66,12 +76,14 @@ async function systemOf({ layout }: SwitchContext, { guest, record }: OpenSwitch
   throw new CannotSwitch(`it has reached the limit of ${SWITCHED_MAX} in-place switches since its boot`);
 }
 
+/** Prepares the guest for the switch. A guest with a store disk also gets the store paths that it lacks. */
 async function sendSystem(context: SwitchContext, open: OpenSwitch, times: SwitchTimes, packing: Slots): Promise<void> {
   const { guest, record } = open;
   const signal = AbortSignal.any([open.signal, AbortSignal.timeout(SEND_MS)]);
   const side = new GuestSide(guest, record.id, signal);
   const { system, storeDisk } = await systemOf(context, open);
-  // A system arrives last of its paths, or with the disk. So the way back needs no closure, which may take long to find.
+  // A system's own path arrives after its dependencies, or with the store disk. So a guest that has this path has all
+  // of them, and a switch back skips the slow search for the closure.
   const { missing: lacksSystem } = await side.prepare(system, times, storeDisk === undefined ? [] : [basename(system)]);
   if (storeDisk === undefined || lacksSystem.length === 0) return;
   const directory = context.layout.directory(guest.name);
@@ -96,7 +108,10 @@ async function sendSystem(context: SwitchContext, open: OpenSwitch, times: Switc
   }, signal);
 }
 
-/** Takes a new switch as far as its activation. Returns whether that may have begun. Rejects if the record cannot be written. */
+/**
+ * Sends the new system and starts its activation. Returns true if the activation may have begun, or else records the
+ * refusal. Rejects if the record cannot be written.
+ */
 export async function beginSwitch(
   context: SwitchContext,
   open: OpenSwitch,
@@ -117,6 +132,7 @@ export async function beginSwitch(
   }
 }
 
+/** Runs the probes in order, and returns the message of the first that fails. */
 async function firstFailure(context: SwitchContext, { guest, record }: OpenSwitch): Promise<string | undefined> {
   for (const probe of record.probes) {
     const answer = await context.probe(guest, probe);
@@ -125,7 +141,10 @@ async function firstFailure(context: SwitchContext, { guest, record }: OpenSwitc
   return undefined;
 }
 
-/** The first result and the first error stay, so that a guest cannot fill the cluster's log with other words. */
+/**
+ * Probes a guest on trial until the probes pass, and publishes the progress. Only the guest's first report and the
+ * first probe error are used, so that a guest cannot flood the cluster's log with changing messages.
+ */
 async function showTrial(context: SwitchContext, open: OpenSwitch, log: GuestLog): Promise<void> {
   const known = open.progress?.phase === 'trial' ? open.progress : undefined;
   if (known !== undefined && known.probeSaid === undefined) return;
@@ -134,17 +153,20 @@ async function showTrial(context: SwitchContext, open: OpenSwitch, log: GuestLog
   open.show({ ...(known ?? log), phase: 'trial', probeSaid: said && (known?.probeSaid ?? said) });
 }
 
-/** Asks the guest until the switch is decided, and cancels its timer once the record allows that. Rejects like {@link beginSwitch}. */
+/**
+ * Polls the guest until the switch is decided, and cancels the guest's revert timer once the switch is approved.
+ * Rejects like {@link beginSwitch}.
+ */
 export async function pollSwitch(context: SwitchContext, open: OpenSwitch): Promise<void> {
   const { guest, signal } = open;
   const side = new GuestSide(guest, open.record.id, signal);
   const beganMs = performance.now();
   // The guest may be frozen, or restart its agent. The reconciler limits the time.
-  const unheard = (): undefined => undefined;
+  const ignoreFailure = (): undefined => undefined;
   for (let polls = 1; !signal.aborted && (await readProcess(guest.pid)) !== undefined; polls += 1) {
-    if (open.record.isApproved === true) await side.keep().catch(unheard);
-    const log = await side.read().catch(unheard);
-    // A guest cannot keep a system by its own word.
+    if (open.record.isApproved === true) await side.keep().catch(ignoreFailure);
+    const log = await side.read().catch(ignoreFailure);
+    // A guest's claim to have kept the system counts only after approval.
     const phase = log?.phase === 'kept' && open.record.isApproved !== true ? 'trial' : log?.phase;
     if (phase === 'refused' || phase === 'kept' || phase === 'reverted') {
       await open.note({ phase, problem: log?.problem, units: log?.units });

@@ -1,6 +1,7 @@
 /**
- * The switches of a host's guests. The record in a VM's directory and the guest itself hold all that matters, so a new daemon
- * goes on where the last one ended. The work runs in the background, and its code loads on demand.
+ * Tracks the switches of a host's guests. A switch activates a new NixOS system in a running guest, without a reboot.
+ * Its record in the VM's directory and the guest itself hold all lasting state, so a new daemon resumes where the last
+ * one stopped. The work runs in the background, and its code loads on demand.
  */
 import { randomBytes } from 'node:crypto';
 import { describeError } from '@n3x/core/base/errors';
@@ -12,11 +13,11 @@ import type { GuestProcess } from '../../guest-agent/port.ts';
 import { lastKept, readSwitch, removeSwitch, type SwitchRecord, writeSwitch } from '../../microvm/switch-file.ts';
 import type { OpenSwitch, Progress, SwitchContext } from './switch-work.ts';
 
-/** Guests that get store paths at a time. Each may need a whole store disk unpacked. */
+/** Maximum number of guests that are sent store paths at once. Each may need a whole store disk unpacked. */
 const PACKING_MAX = 2;
 
-/** What is known about one process. */
-interface Known {
+/** The switch state of one VM process. */
+interface TrackedGuest {
   readonly guest: GuestProcess;
   readonly abort: AbortController;
   record: SwitchRecord | undefined;
@@ -27,6 +28,7 @@ interface Known {
 
 type Work = typeof import('./switch-work.ts');
 
+/** Identifies a process by its pid and start time, because pids are reused. */
 async function identityOf({ pid }: GuestProcess): Promise<string> {
   return `${pid}/${(await readProcess(pid))?.startTicks}`;
 }
@@ -34,7 +36,7 @@ async function identityOf({ pid }: GuestProcess): Promise<string> {
 /** Methods reject with a system error. */
 export class Switches {
   readonly #context: SwitchContext;
-  readonly #known = new Map<string, Known>();
+  readonly #known = new Map<string, TrackedGuest>();
   /** Orders the reads and writes of each record. */
   readonly #records = new KeyedQueue();
   readonly #packing = new Slots(PACKING_MAX);
@@ -72,15 +74,17 @@ export class Switches {
         { runner, generation, attempt, probes, keptRunner: lastKept(record) },
         'sending',
       );
-      this.#work(next, { phase: 'sending' }, async ({ beginSwitch, pollSwitch }, open) => {
-        // Both would use the same folders.
+      this.#startWork(next, { phase: 'sending' }, async ({ beginSwitch, pollSwitch }, open) => {
+        // Wait for the previous switch, which uses the same folders.
         await known.work;
         if (await beginSwitch(this.#context, open, action, this.#packing)) await pollSwitch(this.#context, open);
       });
     });
   }
 
-  /** Records that the guest of a receiver has switched to the system of `runner` on its former host. */
+  /**
+   * Records that a guest arriving by live migration had already switched to the system of `runner` on its former host.
+   */
   async arrive(guest: GuestProcess, runner: string, generation: number): Promise<void> {
     await this.#records.run(guest.name, () =>
       this.#replace(guest, { runner, generation, attempt: 1, probes: [] }, 'kept'),
@@ -92,7 +96,7 @@ export class Switches {
     return lastKept(await readSwitch(this.#context.layout, name));
   }
 
-  /** Ends the work for a VM without a process, and removes its record and its roots. */
+  /** Aborts the work for a VM whose process has ended, and removes its switch record and its GC roots. */
   async forget(name: string): Promise<void> {
     const known = this.#known.get(name);
     known?.abort.abort();
@@ -106,14 +110,17 @@ export class Switches {
     });
   }
 
-  /** Ends all work. The guests go on. */
+  /** Aborts all background work. The switches continue inside the guests. */
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const { abort } of this.#known.values()) abort.abort();
     await Promise.all([...this.#known.values()].map(({ work }) => work));
   }
 
-  async #find(guest: GuestProcess): Promise<Known> {
+  /**
+   * Returns the state of a process. On first use, it loads the record and resumes polling a switch that was activating.
+   */
+  async #find(guest: GuestProcess): Promise<TrackedGuest> {
     const last = this.#known.get(guest.name);
     if (last?.guest.pid === guest.pid) return last;
     const stored = await readSwitch(this.#context.layout, guest.name);
@@ -121,22 +128,23 @@ export class Switches {
     const known = this.#remember(guest, record);
     if (record?.phase === 'sending') known.progress = { phase: 'interrupted' };
     if (record?.phase === 'activating')
-      this.#work(known, { phase: 'unknown' }, ({ pollSwitch }, open) => pollSwitch(this.#context, open));
+      this.#startWork(known, { phase: 'unknown' }, ({ pollSwitch }, open) => pollSwitch(this.#context, open));
     return known;
   }
 
-  #remember(guest: GuestProcess, record: SwitchRecord | undefined): Known {
+  #remember(guest: GuestProcess, record: SwitchRecord | undefined): TrackedGuest {
     this.#known.get(guest.name)?.abort.abort();
     const known = { guest, record, abort: new AbortController() };
     this.#known.set(guest.name, known);
     return known;
   }
 
+  /** Stores a new record in place of the previous one, and aborts the previous switch's work. */
   async #replace(
     guest: GuestProcess,
     fields: Omit<SwitchRecord, 'process' | 'id' | 'sinceMs' | 'phase'>,
     phase: SwitchRecord['phase'],
-  ): Promise<Known> {
+  ): Promise<TrackedGuest> {
     const { layout } = this.#context;
     const id = randomBytes(6).toString('hex');
     const record = { ...fields, phase, id, process: await identityOf(guest), sinceMs: layout.markerMs() };
@@ -144,12 +152,13 @@ export class Switches {
     return this.#remember(guest, record);
   }
 
-  async #write(known: Known, record: SwitchRecord): Promise<void> {
+  async #write(known: TrackedGuest, record: SwitchRecord): Promise<void> {
     await writeSwitch(this.#context.layout, known.guest.name, record);
     known.record = record;
   }
 
-  #work(known: Known, first: Progress, run: (work: Work, open: OpenSwitch) => Promise<void>): void {
+  /** Starts `run` in the background, with `first` as the initial progress. */
+  #startWork(known: TrackedGuest, first: Progress, run: (work: Work, open: OpenSwitch) => Promise<void>): void {
     const { journal, onChange } = this.#context;
     const { guest, record: begun, abort } = known;
     known.progress = first;

@@ -1,6 +1,6 @@
 /** Checks of the cluster, as this host sees it. */
 import { votersNote } from '@n3x/core/control/voters-note';
-import { reads } from '@n3x/core/machine/format-range';
+import { supportsFormat } from '@n3x/core/machine/format-range';
 import { divergenceAdvice, isServer } from '@n3x/core/machine/host/divergence';
 import { inForce } from '@n3x/core/machine/in-force';
 import { targetReaders } from '@n3x/core/machine/secret/readers';
@@ -21,12 +21,19 @@ import type { Check, Survey } from '../survey/survey.ts';
 
 const BACKUP_DAYS = 7;
 const ADD_HOST = 'n3xctl token create';
-/** The command that shows more of a host's trouble. The checks of the host itself try large packets. */
+/**
+ * The command that helps to diagnose each kind of trouble of a host. For a link that is the doctor, which tests large
+ * packets when run on the host itself.
+ */
 const LOOK_AT = { disk: 'dmesg --level=err,warn', link: 'n3xctl doctor', load: 'top' } as const;
 
 type Member = Running & { readonly state: ClusterState; readonly cluster: Cluster };
 
-function ofMember(check: (member: Member, survey: Survey) => ReturnType<Check>): Check {
+/**
+ * Wraps a check that needs the cluster's state. The check is skipped on a host outside a cluster or with a join token,
+ * and its result is unknown while the state is not available.
+ */
+function memberCheck(check: (member: Member, survey: Survey) => ReturnType<Check>): Check {
   return (survey) => {
     const { running, token } = survey.subject;
     if (token !== undefined || running?.local.initialised === false) return [];
@@ -37,17 +44,19 @@ function ofMember(check: (member: Member, survey: Survey) => ReturnType<Check>):
   };
 }
 
-/** Without a leader, the state's own record of who is up is out of date. */
+/**
+ * Whether a host is up. Without a leader the state's `reachable` is out of date, so this host's own connections decide.
+ */
 function isUp({ hasQuorum, local, isConnected }: Member, { id, reachable }: Host): boolean {
   return id === local.hostId || (hasQuorum ? reachable : isConnected(id));
 }
 
-const versions = ofMember(({ state, cluster, local }) => {
+const versions = memberCheck(({ state, cluster, local }) => {
   const found = [ok(`all hosts run n3x ${local.version}`)];
   for (const { name, facts } of state.hosts()) {
     if (facts === undefined) continue;
     const upgrade = 'n3xctl rollout start --flake /etc/nixos';
-    if (!reads(facts.commandFormats, cluster.commandFormat)) {
+    if (!supportsFormat(facts.commandFormats, cluster.commandFormat)) {
       found.push(
         bad(
           `${name} cannot read command format ${cluster.commandFormat}: upgrade its n3x`,
@@ -63,7 +72,7 @@ const versions = ofMember(({ state, cluster, local }) => {
   return found;
 });
 
-const members = ofMember((member) => {
+const members = memberCheck((member) => {
   const { local, state, hasQuorum } = member;
   if (local.takenOut === true) return [bad('this host was removed from its cluster', 'n3xctl cluster leave')];
   if (local.superseded === true)
@@ -88,11 +97,11 @@ const members = ofMember((member) => {
   return [warn(`${are} unreachable`, `ssh ${down[0]} n3xctl doctor`)];
 });
 
-const overload = ofMember(({ local }) =>
+const overload = memberCheck(({ local }) =>
   local.overloaded === true ? [bad('this host is overloaded: n3xd gets too little processor time', LOOK_AT.load)] : [],
 );
 
-const quorum = ofMember((member) => {
+const quorum = memberCheck((member) => {
   const { state, cluster, hasQuorum } = member;
   const voters = [...state.hosts()].filter(({ membership }) => membership === 'voter');
   const down = voters.filter((host) => !isUp(member, host));
@@ -115,7 +124,7 @@ const quorum = ofMember((member) => {
   ];
 });
 
-const sameState = ofMember(({ state, cluster }) => {
+const sameState = memberCheck(({ state, cluster }) => {
   const differing = [...state.hosts()].filter(({ divergence }) => divergence !== undefined);
   // Servers must get their fresh state before agents.
   const first = differing.find(isServer) ?? differing[0];
@@ -128,14 +137,14 @@ const sameState = ofMember(({ state, cluster }) => {
   return compares ? [ok('no host is known to have a state that differs from the others')] : [];
 });
 
-const frozen = ofMember(({ isFrozen }, { vms }) => {
+const frozen = memberCheck(({ isFrozen }, { vms }) => {
   const names = vms.map(({ name }) => name).filter(isFrozen);
   if (names.length === 0) return [];
   const message = `these VMs are frozen until this host has a lease again: ${some(names)}`;
   return [bad(message, "n3xctl manual 'guides/failures#the-quorum-is-lost'", ...names)];
 });
 
-const replicaWait = ofMember(({ state, cluster }) => {
+const replicaWait = memberCheck(({ state, cluster }) => {
   const vms = [...state.vms()].filter(({ spec }) => spec.maxLossSeconds !== undefined);
   const found = vms.flatMap(({ name, spec }) => {
     const problem = graceProblem(state, spec);
@@ -153,17 +162,17 @@ const replicaWait = ofMember(({ state, cluster }) => {
   ];
 });
 
-const writesLost = ofMember(({ state }) =>
+const writesLost = memberCheck(({ state }) =>
   [...lostWrites(state)].map(({ name, message }) => warn(`VM ${name}: ${message}`, `n3xctl vm show ${name}`)),
 );
 
-const mirrorsAgree = ofMember(({ state }) =>
+const mirrorsAgree = memberCheck(({ state }) =>
   [...comparisonProblems(state, Date.now())].map(({ kind, name, message }) =>
     warn(`${kind === 'vm' ? 'VM' : kind} ${name}: ${message}`, 'n3xctl volume list'),
   ),
 );
 
-const failover = ofMember(async ({ state, local }) => {
+const failover = memberCheck(async ({ state, local }) => {
   const { hosts, uncovered } = await readCoverage(state);
   const [first] = uncovered.includes(local.name) ? [local.name] : uncovered;
   if (first !== undefined) {
@@ -176,7 +185,7 @@ const failover = ofMember(async ({ state, local }) => {
     : [ok('if any one host dies, the others have capacity for the VMs that fail over')];
 });
 
-const backup = ofMember(async ({ state, cluster }, survey) => {
+const backup = memberCheck(async ({ state, cluster }, survey) => {
   const theirs = (await survey.peers()).peers.map(({ hello }) => hello?.backupAtMs ?? 0);
   for (const { state: saved } of state.table('backuptarget').all())
     if (saved && !saved.failure) theirs.push(saved.atMs);
@@ -197,7 +206,7 @@ const backup = ofMember(async ({ state, cluster }, survey) => {
   return [Date.now() - atMs > BACKUP_DAYS * DAY_MS ? warn(text, remedy) : ok(text)];
 });
 
-const recoveryKey = ofMember(({ state, cluster }) => {
+const recoveryKey = memberCheck(({ state, cluster }) => {
   if (state.table('secret').size === 0) return [];
   if (cluster.recoveryRecipient !== undefined) return [ok('the secrets have a recovery key')];
   const [reader] = targetReaders(state);

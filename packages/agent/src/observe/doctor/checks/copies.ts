@@ -1,4 +1,4 @@
-/** Checks the backups, replicas and snapshots of the VMs whose data is on this host, and the channels that tell of them. */
+/** Checks the backups, replicas and snapshots of the VMs whose data is on this host, and the notification channels. */
 import { dataHostId } from '@n3x/core/machine/backup/due';
 import { servers } from '@n3x/core/machine/secret/readers';
 import { copiesOf } from '@n3x/core/machine/warning/copies';
@@ -17,6 +17,7 @@ import { bad, ok, warn } from '../survey/check-result.ts';
 import type { Check } from '../survey/survey.ts';
 import { targetFiles } from './target-files.ts';
 
+/** Returns a check that warns about each VM on this host that has a problem with its copies of one kind. */
 function copies(kind: CopyKind): Check {
   return ({ subject: { running } }) => {
     const state = running?.state;

@@ -17,7 +17,13 @@ import { constants, statfs } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists, hasCode } from '../../../base/files.ts';
 import { isInMemory } from '../../../base/in-memory.ts';
-import { byFileSystem, type MeasuredSpace, measureSpace, nearest, spacePaths } from '../../../drivers/host/space.ts';
+import {
+  byFileSystem,
+  type MeasuredSpace,
+  measureSpace,
+  nearestExisting,
+  spacePaths,
+} from '../../../drivers/host/space.ts';
 import { run } from '../../../drivers/network/programs.ts';
 import { poolDriver } from '../../../drivers/storage/volumes/pool-types.ts';
 import { bad, type CheckResult, ok, warn, word } from '../survey/check-result.ts';
@@ -42,7 +48,10 @@ export function syncVerdict(times: readonly number[], electionMs: number): Check
   );
 }
 
-/** Prints the times of the writes, or the code of their error. Within n3xd, they would include waits for its event loop. */
+/**
+ * A script that prints the times of synced writes, or the code of their error. It runs in its own process, because
+ * within n3xd the times would include waits for the event loop.
+ */
 const WRITER = `
 const fs = require('node:fs');
 try {
@@ -59,7 +68,7 @@ try {
 }`;
 
 const diskSync: Check = async ({ subject: { config, exec } }) => {
-  const directory = await nearest(config.dataDir);
+  const directory = await nearestExisting(config.dataDir);
   const output = (await run(exec, [process.execPath, '--eval', WRITER, directory])).trim();
   if (['ENOSPC', 'EDQUOT', 'EROFS', 'EIO'].includes(output)) {
     return [bad(`writes to ${directory} fail with ${output}`, `findmnt --df --target ${word(directory)}`)];
@@ -75,7 +84,10 @@ const STORAGE_COMMANDS: ReadonlyMap<string | undefined, string> = new Map([
   ['rbd', 'ceph df'],
 ]);
 
-/** Judges the free space and inodes of a file system, as the warnings do. `before` are the shortages that they know. */
+/**
+ * Judges the free space and inodes of a file system by the same rules as the cluster's warnings. `before` are the
+ * shortages that are already reported.
+ */
 export function spaceVerdicts(space: FileSystemSpace, before?: readonly Shortage[]): CheckResult[] {
   return shortagesOf(space, before).map((one) => verdictOf(fileSystemText(space), space, one, shortageRemedy(one)));
 }
@@ -93,13 +105,13 @@ function reportedPools({ subject: { running } }: Survey): readonly PoolFacts[] {
   return running?.state?.host(running.local.hostId)?.facts?.pools ?? [];
 }
 
-function poolsShort({ subject: { running } }: Survey): CheckResult[] {
+function poolSpaceWarnings({ subject: { running } }: Survey): CheckResult[] {
   const host = running?.state?.host(running.local.hostId);
   if (running?.state === undefined || host === undefined) return [];
   return [...poolSpaceProblems(running.state, host)].map(({ message }) => warn(message, 'n3xctl volume pool list'));
 }
 
-const poolsWork: Check = (survey) => [...poolStates(survey), ...poolsShort(survey)];
+const poolsWork: Check = (survey) => [...poolStates(survey), ...poolSpaceWarnings(survey)];
 
 const poolStates = (survey: Survey): CheckResult[] =>
   reportedPools(survey).flatMap(({ name, failure, health: { degraded, keptSpace } = {} }) => {
@@ -114,7 +126,7 @@ const poolStates = (survey: Survey): CheckResult[] =>
     ];
   });
 
-/** The pools that no check may touch, because a poll of a pool that has failed may hang. */
+/** The names of the failed pools. No check may access them, because the access may hang. */
 function failedPools(survey: Survey): string[] {
   return reportedPools(survey).flatMap(({ name, failure }) => (failure === undefined ? [] : [name]));
 }
@@ -130,7 +142,7 @@ const diskLasts: Check = async (survey) => {
   const { config } = survey.subject;
   const found = [ok('no data directory or pool is on a tmpfs')];
   for (const path of new Set([config.dataDir, config.microvm.stateDir, ...workingPoolPaths(survey)])) {
-    if (!(await isInMemory(await nearest(path)))) continue;
+    if (!(await isInMemory(await nearestExisting(path)))) continue;
     const remedy = 'n3xctl manual docs/guides/service.md#what-must-survive-a-reboot';
     found.push(bad(`${path} is in memory, so a reboot deletes all data there: put it on a disk`, remedy));
   }
@@ -194,7 +206,7 @@ async function buildPlace(survey: Survey): Promise<{ path: string; root: string 
 
 const buildDir: Check = async (survey) => {
   const { path, root } = await buildPlace(survey);
-  const place = await nearest(join(root, path));
+  const place = await nearestExisting(join(root, path));
   const { bavail, bsize } = await statfs(place);
   const isTmpfs = await isInMemory(place);
   const free = bavail * bsize;

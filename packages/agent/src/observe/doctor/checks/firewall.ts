@@ -1,7 +1,7 @@
-/** Checks whether the firewalls of other programs stop VMs on networks. */
+/** Checks whether the firewalls of other programs block the traffic of VMs on networks. */
 import { hostNetworks } from '@n3x/core/host/networks/host-networks';
 import { needsNothing } from '@n3x/core/ports/networks';
-import { hindrance } from '../../../drivers/network/other-firewalls.ts';
+import { findHindrance } from '../../../drivers/network/other-firewalls.ts';
 import { run } from '../../../drivers/network/programs.ts';
 import { bad, ok, unknown, warn, word } from '../survey/check-result.ts';
 import type { Check } from '../survey/survey.ts';
@@ -14,7 +14,10 @@ function dropping(ruleset: string, hook: string): { place: string; rules: string
   });
 }
 
-/** The check. */
+/**
+ * Reads the nftables rules, and reports those that block forwarding, DHCP or DNS for VMs, with a command that fixes
+ * each.
+ */
 export const firewall: Check = async ({ subject: { running, exec }, host }) => {
   if (running === undefined) return [unknown('only a running n3xd knows the networks of this host')];
   const wanted = running.state && hostNetworks(running.state, host?.id);
@@ -29,14 +32,14 @@ export const firewall: Check = async ({ subject: { running, exec }, host }) => {
     match,
     isNeeded,
     setting = 'net.bridge.bridge-nf-call-iptables',
-  } = (await hindrance(exec, ruleset, wanted)) ?? {};
+  } = (await findHindrance(exec, ruleset, wanted)) ?? {};
   if (problem !== undefined) {
     const chain = dropping(ruleset, 'forward').find(({ place }) => place.replace(/ \S+$/, '') === table);
     if (chain === undefined)
       found.push(warn(problem, isNeeded ? 'n3xctl vm migrate VM --to HOST' : `sysctl -w ${setting}=0`));
     else if (!chain.rules.includes('DOCKER-USER'))
       found.push(bad(problem, accept(chain.place, ...(match ? [match] : ['iifname "n3-*"', 'oifname "n3-*"']))));
-    // iptables may refuse a table in which nft has written, and Docker needs it.
+    // Docker's table is changed with iptables: Docker needs iptables, which may refuse a table that nft has written to.
     else if (match !== undefined)
       found.push(bad(problem, 'iptables -I DOCKER-USER -m conntrack --ctstate DNAT -j ACCEPT'));
     else {

@@ -10,7 +10,10 @@ import { readSockets } from '../../../drivers/microvm/virtiofs.ts';
 import { bad, ok, some, warn, word } from '../survey/check-result.ts';
 import type { Check, Survey } from '../survey/survey.ts';
 
-/** What a runner declares, the script that provides it, and the unit of the host module that calls the script. */
+/**
+ * For each helper: the file by which a runner declares the need for it, the runner's script that does the work, and the
+ * unit of microvm.nix's host module that calls the script.
+ */
 const HELPERS = [
   { declares: 'tap-interfaces', script: 'tap-up', unit: 'microvm-tap-interfaces' },
   { declares: 'macvtap-interfaces', script: 'macvtap-up', unit: 'microvm-macvtap-interfaces' },
@@ -31,6 +34,9 @@ const vsockIds: Check = async (survey) => {
   return found;
 };
 
+/**
+ * Checks that each runner and microvm.nix's host module agree on the helper scripts. They differ if one is much older.
+ */
 const runnerAge: Check = async (survey) => {
   const found = [ok('all runners fit this host')];
   const guests = await survey.guests();
@@ -59,7 +65,9 @@ const runnerAge: Check = async (survey) => {
   return found;
 };
 
-/** Whether a VM runs without its virtiofsd. A connection to the socket would end the daemon, so this makes none. */
+/**
+ * Whether a VM runs without its virtiofsd. It does not connect to the socket, because that would make virtiofsd exit.
+ */
 async function lacksDaemon(survey: Survey, name: string): Promise<boolean> {
   if (await survey.hasUnits()) {
     const [vm, daemon] = await survey.units(

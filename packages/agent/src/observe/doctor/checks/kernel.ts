@@ -12,7 +12,7 @@ import type { Check, Guest, Survey } from '../survey/survey.ts';
 /** Share of a limit from which a check warns. */
 const NEARLY = 0.8;
 
-/** Whether the user of the VMs may open a device. In units that is not the user of n3xd. */
+/** Whether the user of the VMs may open a device. When VMs run in systemd units, that user differs from n3xd's. */
 async function mayOpen(survey: Survey, device: string): Promise<boolean> {
   const { root } = survey.subject;
   const path = join(root, device);
@@ -26,7 +26,8 @@ async function mayOpen(survey: Survey, device: string): Promise<boolean> {
   return ((isInGroup ? mode >> 3 : mode) & 6) === 6;
 }
 
-async function closed(survey: Survey, device: string): Promise<[message: string, remedy: string]> {
+/** The message and the remedy for a device that the user of the VMs may not open. */
+async function noAccessAdvice(survey: Survey, device: string): Promise<[message: string, remedy: string]> {
   const remedy = (await survey.hasUnits())
     ? `chgrp kvm ${device} && chmod g+rw ${device}`
     : 'sudo usermod -aG kvm "$USER"';
@@ -42,7 +43,7 @@ const kvm: Check = async (survey) => {
   const problem = (await survey.guests()).some(needsKvm) ? bad : warn;
   const log = 'journalctl -k --grep kvm';
   if (await exists(join(root, 'dev/kvm'))) {
-    if (!(await mayOpen(survey, '/dev/kvm'))) return [problem(...(await closed(survey, '/dev/kvm')))];
+    if (!(await mayOpen(survey, '/dev/kvm'))) return [problem(...(await noAccessAdvice(survey, '/dev/kvm')))];
     if (survey.host?.facts === undefined || hasKvm(survey.host)) return [ok('VMs can open /dev/kvm')];
     return [
       problem(
@@ -77,7 +78,7 @@ const vsock: Check = async (survey) => {
   if (!isNeeded) return [ok('/dev/vhost-vsock is not usable, but no VM here needs it')];
   return [
     isThere
-      ? bad(...(await closed(survey, '/dev/vhost-vsock')))
+      ? bad(...(await noAccessAdvice(survey, '/dev/vhost-vsock')))
       : bad('/dev/vhost-vsock is missing, and VMs need it', 'modprobe vhost_vsock'),
   ];
 };
@@ -102,21 +103,23 @@ function nearLimit(what: string, used: number, limit: number, remedy: string): C
 const limits: Check = async (survey) => {
   const { root, running } = survey.subject;
   const found = [ok('the limits for open files and inotify are high enough')];
-  const [used = 0, , most = Number.NaN] = ((await textOf(root, 'proc/sys/fs/file-nr')) ?? '').split(/\s+/).map(Number);
-  found.push(...nearLimit('the host has', used, most, `sysctl -w fs.file-max=${most * 4}`));
+  const [used = 0, , maximum = Number.NaN] = ((await textOf(root, 'proc/sys/fs/file-nr')) ?? '')
+    .split(/\s+/)
+    .map(Number);
+  found.push(...nearLimit('the host has', used, maximum, `sysctl -w fs.file-max=${maximum * 4}`));
   if (running !== undefined) {
     const limit = Number(/^Max open files +(\d+)/m.exec((await textOf(root, 'proc/self/limits')) ?? '')?.[1]);
     const open = (await readdir(join(root, 'proc/self/fd'))).length;
     found.push(...nearLimit('n3xd has', open, limit, `prlimit --pid ${process.pid} --nofile=1048576`));
   }
   const guests = (await survey.guests()).length;
-  for (const [name, least] of [
+  for (const [name, minimum] of [
     ['max_user_instances', 64 + guests],
     ['max_user_watches', 4096 + 16 * guests],
   ] as const) {
     const limit = Number(await textOf(root, 'proc/sys/fs/inotify', name));
-    if (limit < least)
-      found.push(warn(`fs.inotify.${name} is only ${limit}`, `sysctl -w fs.inotify.${name}=${least * 16}`));
+    if (limit < minimum)
+      found.push(warn(`fs.inotify.${name} is only ${limit}`, `sysctl -w fs.inotify.${name}=${minimum * 16}`));
   }
   return found;
 };

@@ -2,7 +2,7 @@
 import { isIP } from 'node:net';
 import { z } from 'zod';
 import { run } from '../../../drivers/network/programs.ts';
-import { isNowhere } from '../../../transport/announce.ts';
+import { isLoopbackOnly } from '../../../transport/announce.ts';
 import { machineNetwork } from '../../../transport/machine-network.ts';
 import { endpointOf } from '../../../transport/probe.ts';
 import { bad, type CheckResult, ok, some, unknown, warn, word } from '../survey/check-result.ts';
@@ -20,8 +20,8 @@ function names(peers: readonly Peer[]): string {
   return some(peers.map(({ name }) => name));
 }
 
-/** Judges the hosts that have answered. */
-async function compared(
+/** Calls `judge` with the hosts that have answered the probe. If none has, it returns a result that says why. */
+async function judgePeers(
   survey: Survey,
   judge: (peers: Peer[]) => Promise<CheckResult[]> | CheckResult[],
 ): Promise<CheckResult[]> {
@@ -40,7 +40,7 @@ async function compared(
   ];
 }
 
-/** Names the hosts whose probe ran out of time before this result. */
+/** Returns an unknown result that names the hosts whose probe timed out before it reached the step `result`. */
 function tooSlow(peers: readonly Peer[], result: 'hello' | 'back' | 'passesLarge'): CheckResult[] {
   const slow = peers.filter((one) => one.isCutShort && one[result] === undefined);
   return slow.length === 0 ? [] : [unknown(`the link to ${names(slow)} is too slow for this check`)];
@@ -48,7 +48,7 @@ function tooSlow(peers: readonly Peer[], result: 'hello' | 'back' | 'passesLarge
 
 const peerPort: Check = async (survey) => {
   const { running, token } = survey.subject;
-  const found = await compared(survey, (peers) =>
+  const found = await judgePeers(survey, (peers) =>
     running === undefined
       ? [ok(`this host reaches ${names(peers)}; a check of the reverse direction needs a running n3xd`)]
       : [ok(`connections to and from ${names(peers)} work`)],
@@ -80,11 +80,11 @@ const peerPort: Check = async (survey) => {
 };
 
 const mtu: Check = (survey) =>
-  compared(survey, async (peers) => {
+  judgePeers(survey, async (peers) => {
     const slow = tooSlow((await survey.peers()).peers, 'passesLarge');
     const stuck = peers.filter(({ passesLarge }) => passesLarge === false);
     if (stuck.length === 0) return [ok(`64 KiB pass to and from ${names(peers)}`), ...slow];
-    // A smaller MTU here could break the guests' VXLANs, so the command only finds the narrow link.
+    // A smaller MTU here could break the guests' VXLANs, so the remedy only locates the link with the small MTU.
     const remedy = `tracepath -n ${word(endpointOf(stuck[0]?.addresses[0] ?? '').host)}`;
     return [bad(`small messages reach ${names(stuck)}, but 64 KiB do not: the network drops large packets`, remedy)];
   });
@@ -97,7 +97,10 @@ const linksSchema = z.array(
   }),
 );
 
-/** Why the host cannot use its `missing` addresses, if a link may be the cause. Node leaves such links out. */
+/**
+ * Explains why the host cannot use its `missing` addresses, if a link is down or has no carrier. It asks `ip`, because
+ * Node does not list such links.
+ */
 async function deadLink({ subject }: Survey, missing: readonly string[]): Promise<string | undefined> {
   // Without `ip`, the finding only lacks this cause.
   const shown = await run(subject.exec, ['ip', '-json', 'address', 'show']).catch(() => '[]');
@@ -115,7 +118,7 @@ const address: Check = async (survey) => {
   const addresses = ownAddresses(survey.subject);
   const hosts = addresses.map((one) => endpointOf(one).host);
   const { peers } = await survey.peers();
-  if (isNowhere(addresses) && peers.some((peer) => !isNowhere(peer.addresses))) {
+  if (isLoopbackOnly(addresses) && peers.some((peer) => !isLoopbackOnly(peer.addresses))) {
     return [
       bad(
         'this host has no address that other hosts can reach: see its links and listen.addresses',
@@ -138,8 +141,9 @@ const address: Check = async (survey) => {
   ];
 };
 
+/** Checks that no other machine has this host's key or machine id, as happens when a disk is cloned. */
 const clone: Check = (survey) =>
-  compared(survey, async (peers) => {
+  judgePeers(survey, async (peers) => {
     const own = await marksOf(survey.subject);
     const { twins, suspects, peers: all } = await survey.peers();
     const found = [ok(`this host is not a copy of ${names(peers)}`), ...tooSlow(all, 'hello')];
@@ -169,7 +173,7 @@ const clone: Check = (survey) =>
   });
 
 const clock: Check = (survey) =>
-  compared(survey, (peers) => {
+  judgePeers(survey, (peers) => {
     const far = peers.filter(({ aheadMs = 0 }) => Math.abs(aheadMs) > CLOCK_WARN_MS);
     // If half of the others agree with this host, the rest is wrong.
     if (far.length * 2 <= peers.length)
@@ -182,7 +186,7 @@ const clock: Check = (survey) =>
 const hostName: Check = (survey) => {
   const { name } = survey.subject.config;
   if (survey.host !== undefined) return [ok(`the name ${name} belongs to this host`)];
-  return compared(survey, (peers) => {
+  return judgePeers(survey, (peers) => {
     const refusal = peers.find(({ hello }) => hello?.refusal?.code === 'N3X_CONFLICT')?.hello?.refusal;
     return [refusal === undefined ? ok(`no other host has the name ${name}`) : bad(refusal.message, survey.edit)];
   });

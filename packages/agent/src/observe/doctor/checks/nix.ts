@@ -15,7 +15,7 @@ import type { Check, Survey } from '../survey/survey.ts';
 /** The exit code of getent for an unknown name. */
 const NOT_FOUND = 2;
 const DAEMON_SOCKET = 'nix/var/nix/daemon-socket/socket';
-/** A question that needs a connection to the store, and changes nothing. */
+/** Arguments of a `nix-store` query that needs a connection to the store, and changes nothing. */
 const PING = ['--check-validity', '--print-invalid', `/nix/store/${'0'.repeat(32)}-n3x`];
 
 /** Whether Nix builds as root without its daemon. A daemon may have other settings and groups than n3xd sees. */
@@ -49,7 +49,10 @@ async function buildUsersFault(survey: Survey): Promise<CheckResult | undefined>
   );
 }
 
-/** The Nix daemon closes the connection of a user that `allowed-users` lacks, and does not say why. */
+/**
+ * Checks that the user who evaluates flakes can use the Nix daemon. The daemon closes the connection of a user missing
+ * from `allowed-users`, without saying why.
+ */
 async function daemonFault(survey: Survey): Promise<CheckResult | undefined> {
   const { config, root } = survey.subject;
   const user = config.nix.user ?? 'root';
@@ -114,7 +117,10 @@ const nixCaches: Check = async (survey) => {
   ];
 };
 
-/** The Git working trees that a VM is built from. Nix copies all files of a `path:`, and a revision has no untracked ones. */
+/**
+ * Returns the Git working trees that a VM is built from. `path:` references are left out, because Nix copies all their
+ * files, and so are references to a revision, which has no untracked files.
+ */
 function treesOf({ spec: { source } }: Vm): string[] {
   const refs =
     source.kind === 'flake' ? [source.ref] : source.modules.flatMap((one) => (one.kind === 'flake' ? one.ref : []));
@@ -134,7 +140,7 @@ const flakeFiles: Check = async (survey) => {
   }
   for (const [tree, vms] of Map.groupBy(uses, (use) => use.tree)) {
     if (!(await exists(join(tree, '.git')))) continue;
-    // The settings of a repository could name a program as its monitor.
+    // Turn off `core.fsmonitor`, by which a repository's settings could run a program.
     const git = ['git', '-c', 'core.fsmonitor=false', '-C', tree] as const;
     const listing = await survey.asBuilder([
       ...git,

@@ -13,11 +13,12 @@ import { bad, type CheckResult, ok, warn, word } from '../survey/check-result.ts
 import { groupName, groupsOf } from '../survey/groups.ts';
 import type { Check } from '../survey/survey.ts';
 
-/** A unit is in a loop after this many restarts, until it has run for a minute. */
+/** A unit counts as being in a restart loop after this many restarts, until it has run for a minute. */
 const RESTARTS = 3;
 const SETTLED_SECONDS = 60;
 
-async function forbidden(root: string, path: string): Promise<CheckResult> {
+/** Explains why the current user may not open the socket at `path`, and how to get access. */
+async function explainNoAccess(root: string, path: string): Promise<CheckResult> {
   const { username } = userInfo();
   const { gid = 0, mode = 0 } = (await stat(path).catch(() => undefined)) ?? {};
   if (gid === 0 || (mode & 0o020) === 0) return bad(`user ${username} may not open ${path}`, 'sudo n3xctl doctor');
@@ -41,7 +42,7 @@ const socket: Check = async ({ subject: { config, root, running } }) => {
     return [ok(`n3xd listens on ${path}`)];
   } catch (error) {
     const code = errorCode(error);
-    if (code === 'EACCES') return [await forbidden(root, path)];
+    if (code === 'EACCES') return [await explainNoAccess(root, path)];
     if (code === 'ENOENT' && running === undefined)
       return [bad(`n3xd does not run: ${path} does not exist`, 'systemctl start n3xd')];
     const what = code === 'ENOENT' ? 'was deleted while n3xd ran' : 'refuses connections, so n3xd has crashed or hangs';
@@ -121,7 +122,10 @@ const certificate: Check = async ({ subject }) => {
   }
 };
 
-/** The names of keys are not for everybody who may examine a host. */
+/**
+ * Warns about expiring API keys. It gives only their number, because not everybody who may run the doctor may see their
+ * names.
+ */
 const apiKeys: Check = ({ subject: { running } }) => {
   const state = running?.state;
   if (state === undefined || state.table('key').size === 0) return [];

@@ -7,7 +7,7 @@ import type { Check } from '../survey/survey.ts';
 /** Time limit in ms for smartctl. It is shorter than doctor's limit for a check, so one hanging disk does not hide the others. */
 const WAIT_MS = 5_000;
 
-/** What is wrong with a disk, or why nobody knows. */
+/** Returns a disk's problem, or the reason why its health is unknown. Empty if there is neither. */
 function problemsOf({ name, report, record }: DiskState): CheckResult[] {
   const remedy = `smartctl --xall /dev/${name}`;
   const trouble = record && troubleOf(name, record);

@@ -1,4 +1,4 @@
-/** Checks that this host has what it needs to use each backup target. It asks no server. */
+/** Checks that this host has the files that it needs to use each backup target. It contacts no server. */
 import { join } from 'node:path';
 import { N3xError } from '@n3x/core/base/errors';
 import type { BackupTarget } from '@n3x/core/model/backup/backup-target';
@@ -10,7 +10,7 @@ import { withDeadline } from '../../../base/waiting.ts';
 import { type CheckResult, ok, warn } from '../survey/check-result.ts';
 import type { Survey } from '../survey/survey.ts';
 
-/** A file may be on a NAS that hangs. */
+/** Time limit in ms for reading a target's files, which may be on a NAS that hangs. */
 const FILES_MS = 5_000;
 
 async function problemOf({ settings }: Pick<BackupTarget, 'settings'>, host: string): Promise<string | undefined> {

@@ -8,7 +8,7 @@ import { isTagged } from '../../../drivers/network/vlan-switch.ts';
 import { bad, ok, some, unknown } from '../survey/check-result.ts';
 import type { Check } from '../survey/survey.ts';
 
-/** The check. */
+/** Reports each network whose VLAN cannot pass through its bridge on this host. */
 export const vlans: Check = async ({ subject: { running, exec }, host }) => {
   if (running === undefined) return [unknown('only a running n3xd knows the networks of this host')];
   const lans = (running.state && hostNetworks(running.state, host?.id).lans?.filter(isTagged)) ?? [];

@@ -9,25 +9,25 @@ export interface CheckResult extends Omit<Finding, 'id'> {
   readonly vms: readonly string[];
 }
 
-function having(status: CheckResult['status']) {
+function withStatus(status: CheckResult['status']) {
   return (message: string, remedy = '', ...vms: string[]): CheckResult => ({ status, message, remedy, vms });
 }
 
 /** Nothing is wrong. */
-export const ok = having('ok');
+export const ok = withStatus('ok');
 /** It works, with a risk. */
-export const warn = having('warn');
+export const warn = withStatus('warn');
 /** Something does not work. */
-export const bad = having('bad');
+export const bad = withStatus('bad');
 /** The check could not run. */
-export const unknown = having('unknown');
+export const unknown = withStatus('unknown');
 
-/** A text as one word of a shell command. */
+/** Quotes a string as one word of a shell command, if it needs quoting. */
 export function word(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
-/** The first few names. */
+/** Lists the first four names for a message. */
 export function some(names: readonly string[]): string {
   return firstFew(names, 4);
 }

@@ -102,6 +102,7 @@ export async function probePeers(subject: Subject): Promise<Peers> {
   const searches = new Map<string, Promise<void>>();
   const twins: string[] = [];
   const suspects: string[] = [];
+  // Probes an address at which other hosts know this host's key, to find a clone of this host.
   const search = async (address: string) => {
     const { hello, port, isCutShort } = await prober.probe(self.peerId, [address]);
     const marks = hello?.marks;
@@ -130,8 +131,8 @@ export async function probePeers(subject: Subject): Promise<Peers> {
 }
 
 /**
- * The answer to a probe. Only members and holders of a valid token learn anything. `connectedFrom` are the remote
- * addresses of this host's connections with the asking key.
+ * Answers another host's probe. Only members and holders of a valid token learn anything. `connectedFrom` are the
+ * remote addresses of this host's connections to peers with the asker's key.
  */
 export async function probeAnswer(
   subject: Subject,
@@ -156,7 +157,7 @@ export async function probeAnswer(
   if (wish === undefined && (member === undefined || member.removed !== undefined)) {
     return { refusal: { code: 'N3X_IDENTITY', message: 'this host is not a member' } };
   }
-  // These two refusals come only after the token was accepted.
+  // These two refusals occur only after the token was accepted, so their probes are still answered.
   if (told.refusal !== undefined && !['N3X_CONFLICT', 'N3X_VERSION'].includes(told.refusal.code)) return told;
   const addresses = member?.addresses ?? wish?.addresses ?? [];
   if (type === 'echo') return { padding: request.padding };

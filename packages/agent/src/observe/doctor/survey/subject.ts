@@ -18,7 +18,7 @@ export interface Running {
   isConnected(hostId: number): boolean;
   /** Whether the fencing watchdog has frozen this VM here. */
   isFrozen(vm: string): boolean;
-  /** The watch of its disks. What a check finds through it also updates the warnings. */
+  /** The daemon's monitor of disk health. What a check finds through it also updates the warnings. */
   readonly disks?: DiskHealth;
 }
 
@@ -38,7 +38,10 @@ export async function textOf(...path: string[]): Promise<string | undefined> {
   return (await readIfThere(join(...path)))?.trim();
 }
 
-/** Hashes that tell machines and daemons apart. machine-id(5) forbids sending the id itself. Empty if unknown. */
+/**
+ * Returns hashes of the machine id, the boot id and the data directory, which tell machines and daemons apart. They are
+ * hashed because machine-id(5) forbids sending the id itself. A hash is empty if its value is unknown.
+ */
 export async function marksOf({ root, config }: Subject): Promise<{ machine: string; boot: string; data: string }> {
   const hash = (text = '') => text && createHash('sha256').update(`n3x doctor ${text}`).digest('hex').slice(0, 16);
   return {

@@ -16,7 +16,7 @@ import { type CheckResult, word } from './check-result.ts';
 import { type Peers, probePeers } from './peers.ts';
 import type { Subject } from './subject.ts';
 
-/** A check. It returns no verdict if it does not apply, and rejects if it cannot run. */
+/** A check of the doctor. It returns no result if it does not apply, and rejects if it cannot run. */
 export type Check = (survey: Survey) => Promise<CheckResult[]> | CheckResult[];
 
 /** A built microVM in the state directory, managed by n3x or not. */
@@ -61,7 +61,10 @@ export class Survey {
     this.edit = this.change(config.file ?? '', `$EDITOR ${word(config.file ?? '')}`);
   }
 
-  /** The command that changes a file. NixOS lists its own files of /etc in /etc/static, and they are read-only. */
+  /**
+   * Returns the command that changes a file: `byHand`, or a `nixos-rebuild` if NixOS generates the file. Generated
+   * files of /etc are read-only, and are listed in /etc/static.
+   */
   change(file: string, byHand: string): string {
     const isGenerated =
       file.startsWith('/etc/') && existsSync(join(this.subject.root, file.replace('/etc/', 'etc/static/')));

@@ -1,4 +1,7 @@
-/** `__read-flake`: reads a flake for n3xd. The question is JSON on standard input, and the answer on standard output. */
+/**
+ * `__read-flake`: evaluates a flake for n3xd. It reads the request ("question") as JSON from standard input, and writes
+ * the answer to standard output.
+ */
 import { text } from 'node:stream/consumers';
 import {
   FLAKE_BYTES_MAX,
@@ -27,7 +30,7 @@ async function contentOf(terminal: Terminal, question: FlakeQuestion): Promise<F
   return { collections: collections.map(({ collection, objects }) => ({ name: collection, objects })), hosts };
 }
 
-/** Answers one question. A flake that cannot be read is an answer too. */
+/** Answers one request. A `FlakeError` is written as an answer too, instead of being thrown. */
 export async function answer(terminal: Terminal): Promise<void> {
   const question = flakeQuestionSchema.safeParse(parseJson(await text(terminal.stdin))).data;
   if (question === undefined)

@@ -1,6 +1,6 @@
 /**
- * `__check-flake`: the builder of a flake's check. nix/cluster/check.nix gives it the evaluated options on standard input.
- * It reads them as `apply` does, and adds those refusals of a plan that need no cluster.
+ * `__check-flake`: the builder of a flake's check. nix/cluster/check.nix passes it the evaluated options on standard
+ * input. It reads them as `apply` does, and also runs those validations of a plan that need no cluster.
  */
 import { text } from 'node:stream/consumers';
 import type { Declaration } from '@n3x/core/api/collection-routes';
@@ -22,7 +22,10 @@ import { withOptionNames } from './option-types.ts';
 import { flakeGroups, type Group } from './options.ts';
 import { wrongFlake } from './programs.ts';
 
-/** A check cannot know the address of its repository. Any valid one will do. */
+/**
+ * A placeholder for the flake's own reference. A check cannot know the address of its repository, and any valid
+ * reference will do.
+ */
 const REFERENCES = { self: 'flake:self' };
 
 function guestProblem(name: string, spec: VmSpec, settings: object = {}): string | undefined {

@@ -1,6 +1,6 @@
 /** Evaluates the output `n3x` of a flake, and makes declarations of it. docs/reference/flake-options.md has its form. */
 
-import { type Declaration, firstTwins, isNamedInProject } from '@n3x/core/api/collection-routes';
+import { type Declaration, firstDuplicate, isNamedInProject } from '@n3x/core/api/collection-routes';
 import { FLAKE_COLLECTIONS_MAX } from '@n3x/core/api/flake-content';
 import { nixName, nixString } from '@n3x/core/guest/nix-text';
 import { collectionNameSchema, DECLARED_MAX } from '@n3x/core/model/collection/collection';
@@ -34,15 +34,18 @@ export interface Collection {
   readonly objects: Declaration[];
   /** Where each object is declared, by `KIND NAME`. */
   readonly places: ReadonlyMap<string, string>;
-  /** Options that have no effect, by `KIND NAME`. Only the options show whether a default was written out. */
+  /**
+   * Notes about options that have no effect, by `KIND NAME`. They are collected here, because a declaration no longer
+   * shows whether a default value was set explicitly.
+   */
   readonly unused: ReadonlyMap<string, string>;
 }
 
-/** What the cluster has, as far as a declaration depends on it. */
+/** The parts of the cluster's current state that declarations depend on. */
 export interface Present {
   readonly existing: readonly Declaration[];
   readonly imageBytes: Readonly<Record<string, number>>;
-  /** Without a cluster: what its plan would say against an object. */
+  /** For checks without a cluster: returns why a plan would refuse the object. */
   problemOf?(object: Declaration): string | undefined;
 }
 
@@ -60,7 +63,10 @@ const outputSchema = z.object({
 });
 type Output = z.infer<typeof outputSchema>;
 
-/** A flake that gives plain data of another one. As its input, that one is evaluated as hosts evaluate it. */
+/**
+ * Returns the text of a wrapper flake that extracts plain data from the flake `ref`. As an input of the wrapper, that
+ * flake is evaluated in the same way as on hosts.
+ */
 function readerText(ref: string): string {
   return `{
   inputs.it.url = ${nixString(ref)};
@@ -84,14 +90,18 @@ export function guestSpec(object: Declaration | undefined): VmSpec | undefined {
   return object?.kind === 'vm' ? object.spec : object?.kind === 'vmset' ? object.template : undefined;
 }
 
-/** The spellings of the flake itself, before an attribute. */
+/** Matches the ways in which a flake can refer to itself, such as `.` or `path:.`, up to the `#`. */
 const OWN_FLAKE = /^(?:(?:path:|git\+file:)?\.\/?(?=#|$)|(?=#))/;
 
-/** The values of a guest, with this flake where they name it, and with its module. */
+/**
+ * Returns a guest's options with references to the flake itself replaced by `self`, and with the guest's entry of
+ * `n3x.guestModules` added to its modules.
+ */
 function withOwnFlake(name: string, values: Values, { hosts, n3x }: Output, { self }: References): Values {
   const { flake } = values;
   const modules = [values['modules'] ?? []].flat().map((one) => String(one).replace(OWN_FLAKE, () => self));
-  // The path of an attribute cannot have a dot, and a name has no underscore.
+  // Replace the dot, which an attribute in a path cannot contain. This is unambiguous, because names have no
+  // underscores.
   const key = name.replace('.', '_');
   const own = { modules: n3x?.guests.includes(key) ? [...modules, `${self}#n3x.guestModules.${key}`] : modules };
   if (!OWN_FLAKE.test(String(flake))) return { ...values, ...own };
@@ -103,8 +113,11 @@ function withOwnFlake(name: string, values: Values, { hosts, n3x }: Output, { se
   throw new UsageError(`--flake: this flake has no nixosConfigurations.${configuration}`);
 }
 
-/** Gives a generated guest the inputs of the flake, and a disk without a size the room for its image. */
-function complete(
+/**
+ * Fills in defaults in `object`: a generated NixOS VM gets the flake's inputs, and a disk without a size becomes large
+ * enough for its image.
+ */
+function fillDefaults(
   object: Declaration,
   values: Values,
   references: References,
@@ -150,7 +163,7 @@ async function readObject(reading: Reading, group: Group, written: string, given
   const values = isGuest ? withOwnFlake(written, given, reading.output, reading.references) : given;
   const object = declarationOf(await draftOf(group, name, values), values['extra']);
   const stored = reading.present.existing.find((one) => one.kind === object.kind && one.name === object.name);
-  complete(object, values, reading.references, reading.present, stored);
+  fillDefaults(object, values, reading.references, reading.present, stored);
   keepPresentOrder(group.options, values, object, stored);
   return object;
 }
@@ -189,11 +202,11 @@ async function readCollection(reading: Reading, name: string, written: unknown):
   throw wrongFlake(`${path} has more than 1 MiB, counted with all defaults: split it in two`);
 }
 
-function refuseTwins(collections: readonly Collection[]): void {
+function refuseDuplicates(collections: readonly Collection[]): void {
   const all = collections.flatMap(({ objects, places }) =>
     objects.map(({ kind, name }) => ({ kind, name, place: places.get(`${kind} ${name}`) })),
   );
-  const [first, second] = (firstTwins(all) ?? []).map((at) => all[at]);
+  const [first, second] = (firstDuplicate(all) ?? []).map((at) => all[at]);
   if (first !== undefined && second !== undefined) {
     throw wrongFlake(
       `${second.place}: the name ${second.name} is already used at ${first.place}: rename or remove one`,
@@ -206,8 +219,8 @@ function refuseTwins(collections: readonly Collection[]): void {
 }
 
 /**
- * The collections of a flake, undefined if it has no output `n3x`, and the names of its configurations. Each guest has the
- * references of this commit. Evaluates no system. Rejects with `FlakeError`.
+ * Evaluates a flake, and returns its collections (undefined without an output `n3x`) and the names of its NixOS
+ * configurations. Guests refer to the flake's current commit. No NixOS system is evaluated. Rejects with `FlakeError`.
  */
 export async function readCollections(
   programs: Pick<Programs, 'evaluate'>,
@@ -233,6 +246,6 @@ export async function readCollections(
   const reading = { groups, output, references: source.there, present };
   const collections: Collection[] = [];
   for (const [name, members] of written) collections.push(await readCollection(reading, name, members));
-  refuseTwins(collections);
+  refuseDuplicates(collections);
   return { collections, hosts };
 }

@@ -1,4 +1,7 @@
-/** Turns the options of one object into its declaration, with the parsers of the flags. */
+/**
+ * Turns the flake options of one object into its declaration. The options are first converted to command-line flags, so
+ * that the flags' parsers can be reused.
+ */
 import { type Declaration, declarationSchema } from '@n3x/core/api/collection-routes';
 import { normalized } from '@n3x/core/api/normalize';
 import type { DeclaredKind } from '@n3x/core/model/collection/collection';
@@ -67,7 +70,10 @@ function schemaOf(type: OptionType): z.ZodType {
   return 'choices' in type ? z.enum(type.choices) : z.int().min(type.range[0]).max(type.range[1]);
 }
 
-/** The JSON that options evaluate to. The Nix module has checked it already, unless somebody wrote it without that. */
+/**
+ * The schema of the JSON that these options evaluate to. The Nix module has already checked the values, unless the
+ * output was written without that module.
+ */
 export function valuesSchema(options: readonly FlakeOption[]): z.ZodType<Values> {
   const fields = options.map(({ name, type, required }) => [
     name,
@@ -80,7 +86,7 @@ function pairTexts(pairs: unknown): string[] {
   return Object.entries(Object(pairs)).map((pair) => pair.join('='));
 }
 
-/** A value as the command line would give it. Undefined is a flag that is not given. */
+/** Converts an option's value to the value of its command-line flag. Undefined means that the flag is not given. */
 function flagValue(option: FlakeOption, value: unknown): unknown {
   const { name, type } = option;
   if (name === 'cloudInit') return value ? 'on' : 'off';
@@ -88,11 +94,12 @@ function flagValue(option: FlakeOption, value: unknown): unknown {
   if (type === 'retention') return retentionText(value);
   const lines = repeatedTexts(option, value);
   if (lines === undefined) return String(value);
-  // Without these two flags a VM has an interface, and a network allows everything.
+  // An empty list becomes `none` for these two flags. If they were omitted, a VM would get an interface, and a network
+  // would allow everything.
   return lines.length > 0 ? lines : name === 'net' || name === 'allow' ? ['none'] : undefined;
 }
 
-/** The texts of a flag that can be repeated. Undefined for other flags. */
+/** Returns one argument for each occurrence of a repeatable flag. Undefined for other flags. */
 function repeatedTexts(option: FlakeOption, value: unknown): string[] | undefined {
   const { type } = option;
   const kind = entryKindOf(option);
@@ -167,7 +174,8 @@ function protectionOf(settings: unknown): object {
 
 async function specOf(name: string, flags: Values): Promise<unknown> {
   const { nixpkgs, microvm, ...rest } = flags;
-  // The volume of `from=` is gone once the VM has it, so it cannot be asked for its size.
+  // The volume of `from=` is no longer detached once the VM has taken it, so its size cannot be looked up and must be
+  // in the option.
   const findVolume = async (uid: string) => {
     const volumes = textsOf(flags, 'volume').map((text) => parseVolume(text));
     const { sizeMib, fsType = 'ext4' } = volumes.find(({ from }) => from === uid) ?? {};
@@ -213,7 +221,10 @@ const READERS: Readonly<Record<DeclaredKind, Reader>> = {
   }),
 };
 
-/** What the options say, without `extra` and without the defaults of the schema. Rejects with `UsageError`. */
+/**
+ * Builds the draft of a declaration from the options: without `extra`, and without the defaults of the schema. Rejects
+ * with `UsageError`.
+ */
 export async function draftOf({ kind, options }: Group, name: string, values: Values): Promise<Values> {
   const draft = await READERS[kind](name, values, flagsOf(options, values));
   // Without the fields that are undefined.
@@ -231,7 +242,10 @@ export function patched(target: unknown, patch: unknown): unknown {
   return Object.fromEntries(fields);
 }
 
-/** The declaration of a draft with its `extra`. Throws `UsageError` that names the flag or field. */
+/**
+ * Applies `extra` to a draft as a merge patch, and validates the result. Throws a `UsageError` that names the flag or
+ * field.
+ */
 export function declarationOf(draft: Values, extra: unknown = {}): Declaration {
   const written = normalized(patched(patched(draft, extra), { kind: draft['kind'], name: draft['name'] }));
   const parsed = declarationSchema.safeParse(written);

@@ -1,4 +1,7 @@
-/** An option with entries is a list or a set. This turns both into the texts of its flag, and texts into entries again. */
+/**
+ * Converts between the entries of a flake option and the arguments of its flag. An entry is one item of a list or
+ * attribute set, such as one volume. Its "text" is the argument of one flag, such as one `--volume`.
+ */
 import { nixName } from '@n3x/core/guest/nix-text';
 import { UsageError } from '../../../sdk/errors/usage-error.ts';
 import { type EntryKind, type FlakeOption, isRecord, type Values, withOptionNames } from './option-types.ts';
@@ -7,11 +10,11 @@ import { type EntryKind, type FlakeOption, isRecord, type Values, withOptionName
 export interface Entry {
   /** The text of the flag. */
   readonly text: string;
-  /** Lower ones come first. Among equal ones, the file has no opinion. */
+  /** Lower values come first. Among equal values, the file prescribes no order. */
   readonly order: number;
 }
 
-/** Throws `UsageError` that names the flag. */
+/** Converts an entry to the argument of its flag. Throws a `UsageError` that names the flag. */
 function textOf(kind: EntryKind, given: Values, name: string | undefined, flag = ''): string {
   const { named, separators } = kind;
   const entry = named === undefined ? given : { [named]: name, ...given };
@@ -57,7 +60,10 @@ export function entriesOf(option: FlakeOption, kind: EntryKind, value: unknown):
   return entries.sort((a, b) => a.order - b.order);
 }
 
-/** The fields that say something. */
+/**
+ * Returns the shortest form of an entry: without optional fields that do not change its meaning, and as a bare value
+ * where that is allowed.
+ */
 function shortest(kind: EntryKind, entry: Values, name: string | undefined): unknown {
   const text = (values: Values) => {
     try {
@@ -77,7 +83,10 @@ function shortest(kind: EntryKind, entry: Values, name: string | undefined): unk
   return keys === kind.short ? needed[keys] : needed;
 }
 
-/** The value of an option for the texts of its flag. Entries have an `order` only if their names would give another one. */
+/**
+ * Converts the arguments of a flag back to the value of its option. Entries get an `order` only if sorting by name
+ * would reorder them.
+ */
 export function valueOfTexts(kind: EntryKind, texts: readonly string[]): unknown {
   const read = texts.map((text) => kind.read('', text));
   if (read.every(({ name }) => name === undefined)) return read.map(({ entry }) => shortest(kind, entry, undefined));

@@ -1,6 +1,7 @@
 /**
- * The flags whose texts have parts, such as `--volume`. Their options also take each text as a set of fields, which modules
- * can merge. Such an entry becomes the text again, so the parser of the flag has the only rules.
+ * Defines the entry kinds: the flags whose argument has several parts, such as `--volume`. Their flake options also
+ * accept each argument as a set of fields (an entry), which Nix modules can merge. An entry is converted back to the
+ * argument, so the flag's parser is the only place with the rules.
  */
 
 import { ruleText } from '@n3x/core/model/network/network-rule';
@@ -159,7 +160,7 @@ const RULE: EntryKind = {
   ],
   separators: /[,\s]/,
   problem: (entry) => {
-    // Such a list is more likely the result of a filter than a wish to allow everything.
+    // Refuse an empty list: it more likely comes from a filter than from a wish to allow everything.
     const [empty] = Object.entries(entry).find(([, list]) => Array.isArray(list) && list.length === 0) ?? [];
     return empty && `\`${empty}\` is empty: leave it out to allow all, or remove the rule`;
   },
@@ -176,7 +177,7 @@ const RULE: EntryKind = {
 const PER = field('per', { choices: DOMAINS }, 'default: host');
 const WEIGHT = field('weight', { range: [1, WEIGHT_MAX] }, 'default: 50');
 
-/** A rule of placement, which is about a label. */
+/** Returns the entry kind of a placement rule that selects VMs or hosts by a label. `more` are its extra fields. */
 function ofLabel(more: readonly FlakeOption[], parse: (flag: string, text: string) => { label: string }): EntryKind {
   return {
     fields: [field('key', 'string', `key of the label ${OWN_NAME}`), required('value', 'string', 'its value'), ...more],

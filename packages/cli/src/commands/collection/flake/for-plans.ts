@@ -33,12 +33,12 @@ export interface FlakeCollections {
   readonly all: readonly Collection[];
   /** Those that the flags ask for. */
   readonly chosen: readonly Collection[];
-  /** The guests that keep their references although nobody has compared their systems. */
+  /** The guests that keep their stored flake references without a comparison of their systems. */
   readonly notCompared: readonly string[];
 }
 
-/** A plan can do without what the user may not read. */
-function unlessForbidden(error: unknown): undefined {
+/** Turns a permission error into undefined, because a plan can do without data that the user may not read. */
+function ignoreForbidden(error: unknown): undefined {
   if (error instanceof N3xError && error.code === ERROR_CODES.forbidden) return undefined;
   throw error;
 }
@@ -46,13 +46,13 @@ function unlessForbidden(error: unknown): undefined {
 async function presentIn(context: Context): Promise<Present> {
   const read = { query: context.consistency };
   const { items } = await context.call('exportObjects', read);
-  const images = await context.call('listImages', read).catch(unlessForbidden);
+  const images = await context.call('listImages', read).catch(ignoreForbidden);
   const sizes = (images?.items ?? []).flatMap(({ name, content }) => (content ? [[name, content.bytes]] : []));
   return { existing: items.map(({ object }) => object), imageBytes: Object.fromEntries(sizes) };
 }
 
 async function clusterSources(context: Context) {
-  const status = await context.call('getCluster', { query: context.consistency }).catch(unlessForbidden);
+  const status = await context.call('getCluster', { query: context.consistency }).catch(ignoreForbidden);
   const pins = SOURCE_ROLES.map((role) => [role, status?.cluster.sources?.[role]?.pin] as const);
   return Object.fromEntries(pins.map(([role, pin]) => [role, pin?.locked ?? pin?.ref]));
 }
@@ -73,7 +73,10 @@ function usersOf(objects: readonly Declaration[], refs: readonly (string | undef
   return objects.filter(uses).map(({ name }) => name);
 }
 
-/** Refuses to give hosts a commit of a checkout that they cannot fetch. */
+/**
+ * Throws if a guest would newly be built from a commit of a local checkout that the hosts cannot fetch. `here` is what
+ * this machine evaluates, and `there` is what hosts fetch.
+ */
 async function checkPublished(
   programs: Programs,
   source: Source,
@@ -97,7 +100,7 @@ async function checkPublished(
   throw refusal(`\`git ls-remote ${url}\` fails: try again, or give --flake the URL that hosts can read`);
 }
 
-/** Whether the user has written the URL of a folder from which the hosts build guests already. */
+/** Whether the user gave the URL of an absolute local path from which the hosts already build guests. */
 function isOnHosts(written: string, ref: string, { existing }: Present): boolean {
   const known = existing.flatMap((one) => [...referencesIn(guestSpec(one)).values()].map(repositoryOf));
   return /^(?:path:|git\+file:)\/(?!\/\.)/.test(written) && known.includes(repositoryOf(ref));
@@ -128,11 +131,13 @@ async function read(
   }
   if (flags.applies) await checkPublished(programs, source, objects, present);
   progress.stop();
-  const isLoose = source.unpublished === undefined && !isPinned(source.there.self);
-  const loose = isLoose ? usersOf(present.existing, [source.there.self]) : [];
-  if (loose.length > 0) {
+  const isUnpinned = source.unpublished === undefined && !isPinned(source.there.self);
+  const unpinnedGuests = isUnpinned ? usersOf(present.existing, [source.there.self]) : [];
+  if (unpinnedGuests.length > 0) {
     const wayOut = 'commit them, or run `n3xctl vm update NAME --rebuild`';
-    context.tell(`the flake has no commit, so changes of their modules do not reach ${firstFew(loose, 5)}: ${wayOut}`);
+    context.tell(
+      `the flake has no commit, so changes of their modules do not reach ${firstFew(unpinnedGuests, 5)}: ${wayOut}`,
+    );
   }
   return { all: all ?? [], chosen, notCompared: flags.guests ? [] : candidates.map(({ name }) => name) };
 }

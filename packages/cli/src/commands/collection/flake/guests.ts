@@ -1,6 +1,6 @@
 /**
- * Each commit has another reference, and a guest with another reference is built again. So a guest whose system is the
- * same at both commits keeps the references that it has.
+ * Avoids needless rebuilds of guests. Each commit has a different flake reference, and a guest whose reference changes
+ * is rebuilt. So a guest whose NixOS system is the same at the old and the new commit keeps its old references.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Declaration } from '@n3x/core/api/collection-routes';
@@ -17,7 +17,10 @@ import type { Systems } from './systems.ts';
 
 type Role = 'self' | SourceRole;
 
-/** Each flake reference of a spec replaced. `at` tells its field from the others, and is the same in two specs of a VM. */
+/**
+ * Returns the spec with each flake reference replaced by the result of `map`. `at` identifies the reference's field, so
+ * that the references of two specs of a VM can be matched.
+ */
 function mapReferences(spec: VmSpec, map: (ref: string, role: Role, at: string) => string): VmSpec {
   const { source } = spec;
   if (source.kind === 'flake') return { ...spec, source: { ...source, ref: map(source.ref, 'self', 'ref') } };
@@ -38,7 +41,10 @@ export function referencesIn(spec: VmSpec | undefined): Map<string, string> {
   return found;
 }
 
-/** The fields whose change needs a build. A volume grows without one, and an update keeps its origin. */
+/**
+ * Returns the values of the fields whose change needs a build. A volume's size and `from` are left out: a volume grows
+ * without a build, and an update keeps its origin.
+ */
 function builtParts(spec: VmSpec): unknown[] {
   const fields = VM_FIELDS.filter((field) => field.changeIn(spec) === 'build' || field.changeIn(spec) === 'start');
   return JSON.parse(JSON.stringify(fields.map((field) => field.valueIn(spec) ?? null)), (key, value) =>
@@ -46,14 +52,14 @@ function builtParts(spec: VmSpec): unknown[] {
   );
 }
 
-/** A guest that would be built again only because the flake has another commit. */
+/** A guest that would be rebuilt only because the flake has a new commit. */
 export interface Candidate {
   readonly name: string;
-  /** With the references of this commit. */
+  /** The spec with the references of the new commit. */
   readonly next: VmSpec;
-  /** With the references that it has. */
+  /** The spec with the references that the cluster has now. */
   readonly kept: VmSpec;
-  /** Puts those into its declaration. */
+  /** Writes the references of `kept` into the guest's declaration. */
   keep(): void;
 }
 
@@ -75,7 +81,8 @@ export function candidatesOf(
     const old = referencesIn(before);
     const kept = mapReferences(spec, (ref, role, at) => {
       const was = old.get(at) ?? '';
-      // A repository that has moved to a server must not be sought on each host any longer.
+      // If the repository has moved from a local path to a server, drop the old reference, so that hosts stop looking
+      // for the path.
       const mayStay = isPinned(was) && (isLocalFlake(ref) || !isLocalFlake(was));
       return ref === there[role] && mayStay ? was : ref;
     });
@@ -84,22 +91,22 @@ export function candidatesOf(
   });
 }
 
-/** What a comparison works with. */
-export interface Comparing {
+/** The tools and inputs for comparing the systems of guests. */
+export interface ComparisonInputs {
   readonly programs: Programs;
   readonly systems: Systems;
   readonly source: Source;
-  /** What the cluster builds guests from, if they name nothing. */
+  /** The cluster's default sources, for guests that name none. */
   readonly sources: { readonly [Role in SourceRole]?: string | undefined };
 }
 
-/** Whether an error is about a reference, and not about this machine or the time limit. */
-function isOfReference(error: unknown): error is FlakeError {
+/** Whether an error is caused by a flake reference, and not by this machine or the time limit. */
+function isReferenceError(error: unknown): error is FlakeError {
   return error instanceof FlakeError && ['BuildFailed', 'FlakeNotFound'].includes(error.problem.reason);
 }
 
-function orUndefined(error: unknown): undefined {
-  if (isOfReference(error)) return undefined;
+function ignoreReferenceError(error: unknown): undefined {
+  if (isReferenceError(error)) return undefined;
   throw error;
 }
 
@@ -110,33 +117,37 @@ interface Evaluated {
 }
 
 class Comparison {
-  readonly #with: Comparing;
+  readonly #inputs: ComparisonInputs;
   readonly #answers = new Map<string, Promise<string | undefined>>();
 
-  constructor(comparing: Comparing) {
-    this.#with = comparing;
+  constructor(comparing: ComparisonInputs) {
+    this.#inputs = comparing;
   }
 
-  /** Asks once for what a reference means now. Undefined if its server does not say. */
-  #ask(ref: string, isGit = false): Promise<string | undefined> {
-    const { programs } = this.#with;
+  /** Resolves a reference to its current commit or hash, and caches the result. Undefined if that fails. */
+  #resolve(ref: string, isGit = false): Promise<string | undefined> {
+    const { programs } = this.#inputs;
     const ask = () =>
       isGit
         ? programs.git('ls-remote', '--', ref.replace(/^git\+/, ''), 'HEAD')
-        : pin(programs, ref).catch(orUndefined);
+        : pin(programs, ref).catch(ignoreReferenceError);
     const answer = this.#answers.get(ref) ?? ask();
     this.#answers.set(ref, answer);
     return answer;
   }
 
-  /** Caches outlive a repository that was renamed or moved, but hosts without them would find nothing there. */
+  /**
+   * Whether the repositories of the kept references still exist. A cache outlives a repository that was renamed or
+   * moved, but a host without that cache could not fetch it.
+   */
   async #isStillThere({ kept, next }: Candidate): Promise<boolean> {
     const now = referencesIn(next);
     for (const [at, ref] of referencesIn(kept)) {
       const repository = repositoryOf(ref);
       if (repository === repositoryOf(now.get(at) ?? '')) continue;
       const isGit = /^git(?:\+\w+)?:/.test(repository);
-      if ((await this.#ask(isGit || !ref.includes('narHash=') ? repository : ref, isGit)) === undefined) return false;
+      if ((await this.#resolve(isGit || !ref.includes('narHash=') ? repository : ref, isGit)) === undefined)
+        return false;
     }
     return true;
   }
@@ -146,8 +157,8 @@ class Comparison {
     const defaults: { [Role in SourceRole]?: string } = {};
     for (const role of SOURCE_ROLES) {
       if (source.kind === 'flake' || source[role] !== undefined) continue;
-      const named = this.#with.sources[role];
-      const ref = named === undefined || isPinned(named) ? named : await this.#ask(named);
+      const named = this.#inputs.sources[role];
+      const ref = named === undefined || isPinned(named) ? named : await this.#resolve(named);
       if (ref === undefined) return undefined;
       defaults[role] = ref;
     }
@@ -157,12 +168,12 @@ class Comparison {
   /** The derivation of a guest. `defaults` are the sources that its spec does not name. */
   #derivation(name: string, spec: VmSpec, defaults: object, system: NixSystem): Promise<string> {
     const whole = { ...spec, source: { ...spec.source, ...defaults } };
-    return this.#with.systems.derivation(name, whole, system, [...referencesIn(whole).values()].every(isPinned));
+    return this.#inputs.systems.derivation(name, whole, system, [...referencesIn(whole).values()].every(isPinned));
   }
 
   /** Evaluates a guest at the new commit. Undefined if the sources that it would get from the cluster are not known. */
   async evaluate(name: string, next: VmSpec): Promise<Evaluated | undefined> {
-    const { source } = this.#with;
+    const { source } = this.#inputs;
     const defaults = await this.#defaultsFor(next);
     if (defaults === undefined) return undefined;
     const local = mapReferences(next, (ref, role) => (ref === source.there[role] ? (source.here[role] ?? ref) : ref));
@@ -176,8 +187,8 @@ class Comparison {
     const [first = 'x86_64-linux', second] =
       named === undefined && next.source.kind === 'inline' ? nixSystemSchema.options : [named];
     return await on(first).catch(async (error: unknown) => {
-      if (second === undefined || !isOfReference(error) || error.problem.retriable) throw error;
-      return (await on(second).catch(orUndefined)) ?? Promise.reject(error);
+      if (second === undefined || !isReferenceError(error) || error.problem.retriable) throw error;
+      return (await on(second).catch(ignoreReferenceError)) ?? Promise.reject(error);
     });
   }
 
@@ -185,12 +196,17 @@ class Comparison {
     const { name, next, kept } = candidate;
     const now = (await this.#isStillThere(candidate)) ? await this.evaluate(name, next) : undefined;
     if (now === undefined) return false;
-    return now.derivation === (await this.#derivation(name, kept, now.defaults, now.system).catch(orUndefined));
+    return (
+      now.derivation === (await this.#derivation(name, kept, now.defaults, now.system).catch(ignoreReferenceError))
+    );
   }
 }
 
-/** A time limit is no fault of the commit, if this try has remembered evaluations for the next one. */
-async function resumable({ systems }: Comparing, work: () => Promise<void>): Promise<void> {
+/**
+ * Runs `work`, and makes a timeout retriable if this attempt has cached some evaluations, since the next attempt will
+ * get further.
+ */
+async function resumable({ systems }: ComparisonInputs, work: () => Promise<void>): Promise<void> {
   try {
     await work();
   } catch (error) {
@@ -201,11 +217,11 @@ async function resumable({ systems }: Comparing, work: () => Promise<void>): Pro
 }
 
 /**
- * Lets the guests keep their references whose systems are the same. An old reference that cannot be evaluated counts as
- * different. Rejects with `FlakeError`, also if a guest does not evaluate at the new commit.
+ * Restores the old references of each candidate whose system is unchanged. An old reference that cannot be evaluated
+ * counts as a change. Rejects with `FlakeError`, also if a guest does not evaluate at the new commit.
  */
 export async function keepUnchanged(
-  comparing: Comparing,
+  comparing: ComparisonInputs,
   candidates: readonly Candidate[],
   onNext?: (name: string) => void,
 ): Promise<void> {
@@ -223,7 +239,7 @@ export async function keepUnchanged(
  * Call it after {@link keepUnchanged}. Rejects with `FlakeError`.
  */
 export async function checkBuilt(
-  comparing: Comparing,
+  comparing: ComparisonInputs,
   objects: readonly Declaration[],
   existing: readonly Declaration[],
 ): Promise<void> {

@@ -1,6 +1,6 @@
 /**
- * `export --nix`: the way back from declarations to options. The options are read again, and whatever they lose goes into
- * `extra`. So no field is lost, also one that has no flag.
+ * `export --nix`: converts declarations back to flake options. The options are then parsed again, and any difference
+ * from the declaration goes into `extra`. So no field is lost, not even one that has no flag.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Declaration } from '@n3x/core/api/collection-routes';
@@ -19,7 +19,7 @@ function plain<Value>(value: Value): Value {
   return JSON.parse(JSON.stringify(value));
 }
 
-function unlessRefused(error: unknown): undefined {
+function ignoreUsageError(error: unknown): undefined {
   if (error instanceof UsageError) return undefined;
   throw error;
 }
@@ -37,17 +37,18 @@ function without(values: Values, name: string): Values {
 
 /** The options of one object. With `withDefaults`, also those that change nothing. */
 async function optionsOf(group: Group, object: Declaration, withDefaults: boolean): Promise<Values> {
-  const read = (values: Values) => draftOf(group, object.name, values).catch(unlessRefused);
-  const means = (draft: Values | undefined, extra: object): boolean => {
+  const read = (values: Values) => draftOf(group, object.name, values).catch(ignoreUsageError);
+  const reproducesObject = (draft: Values | undefined, extra: object): boolean => {
     try {
       return draft !== undefined && isDeepStrictEqual(plain(declarationOf(draft, extra)), object);
     } catch (error) {
-      return unlessRefused(error) ?? false;
+      return ignoreUsageError(error) ?? false;
     }
   };
   const all = plain(valuesOf(group, object));
   const optional = Object.keys(all).filter((name) => !group.options.some((one) => one.name === name && one.required));
-  // The API takes a few values and combinations that the flags refuse.
+  // The API accepts a few values and combinations that the flags refuse. Then try without each optional option in turn,
+  // and finally without all of them.
   let values = all;
   let draft = await read(values);
   for (const leftOut of [...optional.map((name) => [name]), optional]) {
@@ -58,14 +59,14 @@ async function optionsOf(group: Group, object: Declaration, withDefaults: boolea
   if (draft === undefined)
     throw new UsageError(`no options describe ${object.kind} ${object.name}: export it without --nix`);
   const base = draft;
-  const extra = means(base, {})
+  const extra = reproducesObject(base, {})
     ? {}
-    : plain(withoutDefaults(plain(Object(patchTo(base, object))), (short) => means(base, short)));
+    : plain(withoutDefaults(plain(Object(patchTo(base, object))), (short) => reproducesObject(base, short)));
   for (const name of withDefaults ? [] : optional.filter((one) => one in values)) {
-    if (means(await read(without(values, name)), extra)) values = without(values, name);
+    if (reproducesObject(await read(without(values, name)), extra)) values = without(values, name);
   }
   const source = guestSpec(object)?.source;
-  // Otherwise it would get the inputs of the flake.
+  // Write `default` for each source that comes from the cluster. Otherwise the guest would get the flake's input.
   const ofCluster = source?.kind === 'inline' && !source.boot ? SOURCE_ROLES.filter((role) => !source[role]) : [];
   return {
     ...values,

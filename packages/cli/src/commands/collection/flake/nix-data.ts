@@ -1,8 +1,11 @@
-/** Writes plain data as Nix that people edit. Every text stays text, whatever its name or content. */
+/**
+ * Formats plain data as Nix code for people to edit. Every string becomes a string literal, whatever its name or
+ * content.
+ */
 import { nixName, nixString } from '@n3x/core/guest/nix-text';
 import { isRecord } from './option-types.ts';
 
-/** Longest list or set in one line, with its indentation. */
+/** Maximum length of a list or set on one line, including its indentation. */
 const WIDTH = 80;
 
 /** A set with only one other set in it becomes a path, as in `volumes.data = { };`. */

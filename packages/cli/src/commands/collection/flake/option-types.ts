@@ -1,9 +1,9 @@
-/** What an option of a collection is. options.ts has the table of them. */
+/** The types that describe the flake options of a collection. options.ts has the table of all options. */
 
 /** The values of options, by name. */
 export type Values = Readonly<Record<string, unknown>>;
 
-/** Whether a value is an object, and no list. */
+/** Whether a value is an object, and not an array. */
 export function isRecord(value: unknown): value is Values {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
@@ -43,20 +43,26 @@ export interface FlakeOption {
   readonly required?: boolean;
 }
 
-/** The entries of one option. */
+/**
+ * Describes the entries of one option, such as the volumes of a VM. An entry is a set of fields that stands for one
+ * argument of a flag.
+ */
 export interface EntryKind {
   readonly fields: readonly FlakeOption[];
   /** The field whose default is the name of the entry. */
   readonly named?: string;
   /** The field that a single value in place of the entry means. */
   readonly short?: string;
-  /** The characters that would end a part of the text. */
+  /** The characters that separate the parts of the flag's argument, and so cannot appear in a field. */
   readonly separators: RegExp;
-  /** Why the fields have no text. An entry in a list has no name. */
+  /** Returns why the fields cannot be converted to an argument. `name` is undefined for an entry in a list. */
   problem?(entry: Values, name: string | undefined): string | undefined;
-  /** The text of the flag. */
+  /** Converts an entry to the argument of the flag. */
   text(entry: Values, name: string | undefined): string;
-  /** The way back, with a name that suits the entry. Without one, it belongs in a list. Throws `UsageError`. */
+  /**
+   * Converts an argument back to an entry, with a suitable name. An entry without a name belongs in a list. Throws
+   * `UsageError`.
+   */
   read(flag: string, text: string): { readonly name?: string; readonly entry: Values };
 }
 
@@ -71,10 +77,12 @@ export const ENTRY_FIELDS: readonly FlakeOption[] = [
   { name: 'order', type: 'int', help: 'lower numbers come first, and entries without a number come last' },
 ];
 
-/** The units of a retention as a set, with their letters in a text. */
+/**
+ * The units of a retention that is written as an attribute set, each with its suffix in the string form, such as `7d`.
+ */
 export const RETENTION_UNITS = { last: '', hourly: 'h', daily: 'd', weekly: 'w', monthly: 'm', yearly: 'y' } as const;
 
-/** A text about flags, with the names of their options in their place. Commands in quotes stay. */
+/** Replaces the flags in a message by the names of their options. Text in quotes or backticks stays unchanged. */
 export function withOptionNames(text: string, options: readonly FlakeOption[]): string {
   return text.replace(/`[^`]*`|"[^"]*"|--[a-z][a-z\d-]*/g, (word) => {
     const name = options.find(({ flag }) => flag?.long === word)?.name;

@@ -1,4 +1,7 @@
-/** The settings of a declaration as the values of options, as far as options can say them. */
+/**
+ * Converts a declaration to the values of flake options, as far as options can express its settings. Each `ofX`
+ * function converts one part.
+ */
 import type { Declaration } from '@n3x/core/api/collection-routes';
 import type { Mapping } from '@n3x/core/model/device/device';
 import type { NetworkSpec } from '@n3x/core/model/network/network';
@@ -18,7 +21,7 @@ import { valueOfTexts } from './entries.ts';
 import { entryKindOf, type FlakeOption, type RETENTION_UNITS, type Values } from './option-types.ts';
 import type { Group } from './options.ts';
 
-/** Nix sorts the names of a set. */
+/** Builds an object with sorted keys, because Nix sorts the names of a set. */
 function sorted(entries: readonly (readonly [string, unknown])[]): Values {
   return Object.fromEntries(entries.toSorted(([a], [b]) => (a < b ? -1 : 1)));
 }
@@ -41,7 +44,7 @@ function ofRetention({
 
 function ofNetwork({ ipv4, ipv6, dns, holdSeconds, link, rules }: NetworkSpec): Values {
   const gateways = [ipv4?.gateway ?? [], ipv6?.gateway ?? []].flat();
-  // On a VLAN, the flag always means a router.
+  // On a VLAN, `--gateway` always means an external router. So omit it when the link names no gateway.
   const isOwn = link?.vlan !== undefined && link.gateway === undefined;
   return {
     ipv4: ipv4?.subnet,
@@ -85,7 +88,10 @@ function ofProtection({ replicateSeconds, replicas, snapshotSeconds, retention, 
   };
 }
 
-/** The first volume is `disk` and `image`, if it has no settings that those lack. */
+/**
+ * Converts the volumes. The first becomes the options `disk` and `image`, unless it has settings that those cannot
+ * express.
+ */
 function ofVolumes({ volumes, boot }: InlineSource): Values {
   const all = volumes.filter((one) => boot === undefined || !isMachineVolume(one));
   const [first] = all;
@@ -94,7 +100,8 @@ function ofVolumes({ volumes, boot }: InlineSource): Values {
   return {
     ...(isDisk && { disk: formatSizeMib(first.sizeMib), image: first.image }),
     volumes: all.slice(isDisk ? 1 : 0).map((one) => {
-      // The text leaves out ext4, and here the default is another one.
+      // `volumeText` omits the file system if it is ext4. For an image-based VM the default is `none`, so pass that as
+      // ext4 to have it omitted.
       const isDefault = boot !== undefined && one.fsType === 'none';
       return `${volumeText(isDefault ? { ...one, fsType: 'ext4' } : one)}${one.image ? `,image=${one.image}` : ''}`;
     }),
@@ -122,7 +129,7 @@ function ofSpec(options: readonly FlakeOption[], spec: VmSpec): Values {
   return { ...values, ...ofVolumes(source), net: values['net'] ?? [], tpm: source.boot?.tpm };
 }
 
-/** The texts of a flag as entries. Texts that the flag refuses stay as they are. */
+/** Converts the arguments of a flag to entries. If the flag's parser refuses them, they stay as strings. */
 function withEntries(option: FlakeOption | undefined, value: unknown): unknown {
   const kind = option && entryKindOf(option);
   try {

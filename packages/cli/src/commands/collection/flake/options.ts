@@ -1,6 +1,7 @@
 /**
- * The options of a collection in a flake. They are the flags of the verbs that create each kind, so a new flag is a new
- * option. The Nix module, its reference and the check of a flake's output all follow from this table.
+ * Defines the flake options of a collection. They are derived from the flags of the verbs that create each kind, so a
+ * new flag automatically becomes a new option. The Nix module, its reference documentation and the validation of a
+ * flake's output are all derived from this table.
  */
 import { DECLARED_KINDS, type DeclaredKind } from '@n3x/core/model/collection/collection';
 import { REPLICAS_MAX } from '@n3x/core/model/volume/protection';
@@ -18,7 +19,7 @@ import { addVms } from '../../vm/tree.ts';
 import { ENTRY_KINDS } from './entry-kinds.ts';
 import type { FlakeOption, OptionType, PlainType } from './option-types.ts';
 
-/** The objects of one kind in a collection. */
+/** One kind of object in a collection, with its attribute name and its options. */
 export interface Group {
   readonly kind: DeclaredKind;
   /** For example `backupTargets`. */
@@ -29,7 +30,7 @@ export interface Group {
 /** Differences between an option and its flag. Null: the flag has no option. */
 type Changes = Readonly<Record<string, Partial<FlakeOption> | null>>;
 
-/** The types that the value of a flag stands for in its usage. */
+/** Option types by the placeholder in a flag's usage, such as `<size>`. */
 const BY_USAGE: Readonly<Record<string, PlainType>> = {
   size: 'size',
   duration: 'duration',
@@ -137,7 +138,10 @@ function quotaOption(name: string): FlakeOption {
   return { name, type: 'quota', help };
 }
 
-/** A declaration names the hardware exactly, where `device create` asks the host. */
+/**
+ * Returns the options that map a device on one host. A declaration must name the hardware exactly, whereas `device
+ * create` asks the host.
+ */
 function mappingOptions(program: Command): FlakeOption[] {
   const flags = ofVerb(program, 'device create', {
     host: null,

@@ -1,6 +1,6 @@
 /**
- * Nix sorts a set by its names, but a guest's device names and MACs follow the order of its volumes and interfaces. So an
- * existing object keeps the order that it has, wherever its options name none.
+ * Preserves the order of an existing object's lists, wherever its options do not prescribe one. Nix sorts a set by its
+ * names, but a guest's device names and MACs depend on the order of its volumes and interfaces.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Declaration } from '@n3x/core/api/collection-routes';
@@ -17,7 +17,7 @@ function partAt(whole: unknown, path: readonly string[]): unknown {
 
 const nameOf = (volume: unknown) => partAt(volume, ['name']);
 
-/** For each item, the position that it has now. */
+/** Returns the position of each item in the stored list `present`. Undefined for a new item. */
 function positionsOf(option: string, present: readonly unknown[], items: readonly unknown[]): InterfacePairs {
   if (option === 'net' || option === 'networks') return pairInterfaces(present.map(Object), items.map(Object));
   const taken = new Set<number>();
@@ -39,13 +39,19 @@ function arranged(positions: InterfacePairs, presentCount: number): number[] {
   return [...places.filter((at) => at !== undefined), ...fresh];
 }
 
-/** The order that the options ask for. It is undefined for the volumes of `disk` and of the machine. */
+/**
+ * Returns the `order` that the options give each item. It is undefined for the volume of `disk` and for the machine's
+ * own volumes.
+ */
 function ordersOf(option: string, entries: readonly Entry[], items: readonly unknown[]): (number | undefined)[] {
   if (option !== 'volumes') return entries.map(({ order }) => order);
   return items.map((item) => entries.find(({ text }) => parseVolume(text).name === nameOf(item))?.order);
 }
 
-/** Sorts the lists of `object`, which `values` have declared. `before` is the object as the cluster has it. */
+/**
+ * Reorders the lists of `object` in place. `values` are the options that declared it, and `before` is the object as the
+ * cluster has it.
+ */
 export function keepPresentOrder(
   options: readonly FlakeOption[],
   values: Values,
@@ -65,7 +71,7 @@ export function keepPresentOrder(
     const indexes = arranged(positionsOf(name, present, items), present.length);
     const asked = indexes.filter((at) => orders[at] !== undefined).sort((a, b) => (orders[a] ?? 0) - (orders[b] ?? 0));
     const sorted = indexes.map((at) => items[orders[at] === undefined ? at : (asked.shift() ?? at)]);
-    // A firmware tries the disks in their order, so the cluster puts this one first whenever it comes.
+    // The firmware tries the disks in order, so the cluster puts a newly added root volume first. Do the same here.
     const isBooted = name === 'volumes' && partAt(object, [spec, 'source', 'boot']) !== undefined;
     const isFirst = (one: unknown) =>
       Number(isBooted && nameOf(one) === ROOT_VOLUME && !present.map(nameOf).includes(ROOT_VOLUME));

@@ -14,12 +14,15 @@ import type { Terminal } from '../../../terminal/terminal.ts';
 /** The heap of one evaluation, unless the environment names another limit. A NixOS guest needs about 1 GiB. */
 const HEAP_MAX = '4G';
 const MESSAGE_MAX = 800;
-/** The folder of a flake's source. A store may be below another root. */
+/** Matches the store path of a flake's source. The store may be below another root directory. */
 const STORED = /(?:\/[\w.-]+)*\/nix\/store\/\w{32}-source\//g;
 const UNLOCKED =
   /requires lock file changes|cannot write modified lock file|cannot update (?:unlocked )?flake input|lock file contains (?:unlocked|mutable)/;
-/** A server or a mounted repository is away. With a copy in its cache, Nix only warns, and goes on with old commits. */
-const AWAY = /could not update local clone|using cached version|Git repository \S+ does not exist/;
+/**
+ * Matches Nix's output when a server or a mounted repository is unavailable. With a cached copy, Nix only warns, and
+ * continues with old commits.
+ */
+const UNAVAILABLE = /could not update local clone|using cached version|Git repository \S+ does not exist/;
 const NO_MEMORY = /out of memory|bad_alloc/i;
 
 /** A flake cannot be read. */
@@ -35,7 +38,7 @@ export class FlakeError extends N3xError {
   }
 }
 
-/** The error for a flake that says something wrong. */
+/** The error for a flake with invalid content. */
 export function wrongFlake(text: string): FlakeError {
   return new FlakeError('BuildFailed', text);
 }
@@ -47,18 +50,20 @@ interface Ended {
   readonly failure?: { readonly code?: unknown; readonly signal?: unknown };
 }
 
-/** Nix's error in one line, with its place. Files of the flake have their own names. */
+/**
+ * Condenses Nix's error to one line, with its source position. Files of the flake are named without their store path.
+ */
 function errorLine(stderr: string): string {
   const error = errorOf(stderr)
     .whole.replace(/^error: /, '')
     .replaceAll(' | ', ' ')
     .replace(/:$/, '');
-  // A thrown error has no place of its own, but its trace has.
+  // The message of a thrown error has no position, so take it from the trace.
   const place = error.includes('.nix') ? undefined : stderr.match(/(?<=\bat )\S+\.nix:\d+/g)?.at(-1);
   return `${error}${place === undefined ? '' : ` at ${place}`}`.replace(STORED, '');
 }
 
-/** The programs of one reading. All of them together have one time limit. */
+/** Runs Nix and Git for one reading of a flake. All runs share one time limit. */
 export class Programs {
   readonly #terminal: Terminal;
   readonly #nix: string;
@@ -72,7 +77,10 @@ export class Programs {
     this.#endMs = performance.now() + timeoutMs;
   }
 
-  /** `doing` begins the message after a timeout. `mayWait` says that the time may have passed in waiting for a server. */
+  /**
+   * Runs a program. `doing` starts the message after a timeout. `mayWait` makes a timeout retriable, because the
+   * program may have been waiting for a server.
+   */
   async #run(program: string, args: readonly string[], doing: string, mayWait: boolean): Promise<Ended> {
     const { env, interrupted } = this.#terminal;
     const late = AbortSignal.timeout(Math.max(0, Math.ceil(this.#endMs - performance.now())));
@@ -102,11 +110,12 @@ export class Programs {
     return failure === undefined ? stdout.trimEnd() : undefined;
   }
 
+  /** Runs Nix and parses its output as JSON. Turns each kind of failure into a `FlakeError`. */
   async #json(args: readonly string[], what: string, fetches: boolean): Promise<unknown> {
     const all = ['--extra-experimental-features', 'nix-command flakes', ...args];
     const doing = `${fetches ? 'fetching' : 'the evaluation of'} ${what}`;
     const { stdout, stderr, failure } = await this.#run(this.#nix, all, doing, fetches);
-    if (AWAY.test(stderr) && (failure !== undefined || args.includes('--refresh'))) {
+    if (UNAVAILABLE.test(stderr) && (failure !== undefined || args.includes('--refresh'))) {
       const why = /^(?:ssh|fatal): .*/m.exec(stderr)?.[0] ?? 'the repository does not answer';
       throw new FlakeError('FlakeNotFound', `cannot fetch ${what} or one of its inputs: ${withoutSecrets(why)}`, true);
     }

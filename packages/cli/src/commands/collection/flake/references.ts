@@ -1,4 +1,4 @@
-/** Flake references that name one commit, and that mean the same on every host. */
+/** Builds pinned flake references, which name one commit and mean the same on every host. */
 import { z } from 'zod';
 
 /** What Nix has locked a flake or an input to. */
@@ -18,7 +18,7 @@ export type Locked = z.infer<typeof lockedSchema>;
 const FORGES = ['github', 'gitlab', 'sourcehut'];
 const SWITCHES = ['allRefs', 'lfs', 'shallow', 'submodules'];
 
-/** A reference with further parameters. Slashes stay, so that people can read it. */
+/** Adds or replaces query parameters of a reference. Slashes are not escaped, so that the result stays readable. */
 export function withParameters(ref: string, values: Readonly<Record<string, unknown>>): string {
   const [address = '', query = ''] = ref.split(/\?(.*)/);
   const others = query.split('&').filter((one) => one !== '' && !Object.hasOwn(values, one.replace(/=.*/, '')));
@@ -67,7 +67,8 @@ export function remoteReference(url: string, root: string): string | undefined {
   const [, login, path] = /^([^/:]+):(.+)$/.exec(url) ?? [];
   if (login === undefined || path === undefined)
     return `git+${new URL(encodeURI(url), `file://${encodeURI(root)}/`).href}`;
-  // ssh begins a relative path at the home of the user. A forge has no homes, and its user says so.
+  // ssh resolves a relative path from the user's home directory. A forge has no home directories, and is recognised by
+  // its user name, such as `git`.
   const isFromHome = !/^[/~]/.test(path) && !/^(?:git|gitea|forgejo|gitlab)@/.test(login);
   return `git+ssh://${login}/${isFromHome ? '~/' : ''}${encodeURI(path.replace(/^\//, ''))}`;
 }

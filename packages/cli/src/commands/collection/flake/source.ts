@@ -23,13 +23,13 @@ type Metadata = z.infer<typeof metadataSchema>;
 /** References to a flake, and to those of its inputs that guests are built from. */
 export type References = { readonly self: string } & { readonly [Role in SourceRole]?: string };
 
-/** A flake as it is now. */
+/** The current version of a flake, as references for this machine and for the hosts. */
 export interface Source {
   /** What this machine evaluates. */
   readonly here: References;
   /** What hosts fetch. */
   readonly there: References;
-  /** Why hosts cannot fetch `there.self`, with the way out. */
+  /** Why hosts cannot fetch `there.self`, and how to fix that. */
   readonly unpublished?: string;
 }
 
@@ -45,7 +45,10 @@ function nodeAt(locks: Metadata['locks'], path: readonly string[], depth = 0): s
   return node;
 }
 
-/** The reference of an input. One in a folder of the repository has the commit of the flake. Undefined if it is not locked. */
+/**
+ * Returns the reference of a locked input. An input in a folder of the flake's own repository gets the flake's commit.
+ * Undefined if the input is not locked.
+ */
 function inputReference(locked: Locked, self: string): string | undefined {
   const dir = parameterOf(self, 'dir') ?? '.';
   const isInside = locked.type === 'path' && locked.path?.startsWith('/') === false;
@@ -73,12 +76,15 @@ async function metadataOf(programs: Programs, ref: string, ...flags: readonly st
   return metadata;
 }
 
-/** What a reference means now. Undefined if it has no commit and no hash. Rejects with `FlakeError`. */
+/** Resolves a reference to its current commit or hash. Undefined if it has neither. Rejects with `FlakeError`. */
 export async function pin(programs: Programs, ref: string): Promise<string | undefined> {
   return pinnedReference((await metadataOf(programs, ref, '--no-write-lock-file')).locked);
 }
 
-/** A flake by a reference that hosts get as it is, with its commit. A directory has none. Rejects with `FlakeError`. */
+/**
+ * Resolves a flake whose reference hosts can use directly, and pins it to its commit. A plain directory has no commit,
+ * and stays unpinned. Rejects with `FlakeError`.
+ */
 export async function namedSource(programs: Programs, ref: string): Promise<Source> {
   // Nix would take a branch from its cache for an hour.
   const metadata = await metadataOf(
@@ -108,7 +114,10 @@ function lines(text = ''): string[] {
   return text.split('\n').filter(Boolean);
 }
 
-/** A branch of a remote, which has the commit if any has. It prefers `wanted`. */
+/**
+ * Chooses a branch of the remote that contains the commit, preferably `wanted`. If none does, returns `wanted` with
+ * `isPushed` false.
+ */
 async function branchWith(git: Git, remote: string, commit: string, wanted: string) {
   const prefix = `refs/remotes/${remote}/`;
   const short = (ref: string) => ref.replace(prefix, '').replace(/^refs\/heads\//, '');
@@ -117,7 +126,10 @@ async function branchWith(git: Git, remote: string, commit: string, wanted: stri
   return { branch: holder ?? short(wanted), isPushed: holder !== undefined };
 }
 
-/** The Git checkout that a reference leads into, with its reference for Git. Undefined for a bare repository too. */
+/**
+ * Finds the local Git checkout that a reference points into, and its `git+file:` reference. Undefined if there is none,
+ * or for a bare repository.
+ */
 async function checkoutOf(programs: Programs, ref: string) {
   const [, scheme, path] = /^(git\+file|path):(?:\/\/)?(\/[^?]*)/.exec(ref) ?? [];
   if (path === undefined) return undefined;
@@ -135,11 +147,11 @@ async function checkoutOf(programs: Programs, ref: string) {
 }
 
 /**
- * The flake of a user's command, which `absoluteFlake` has made `ref` of. Hosts get a checkout on this machine from its
- * remote, if it has one. Rejects with `FlakeError`.
+ * Resolves the flake that a user named in a command. `ref` is the result of `absoluteFlake`. For a checkout on this
+ * machine, hosts fetch from its Git remote, if it has one. Rejects with `FlakeError`.
  */
 export async function userSource(programs: Programs, ref: string): Promise<Source> {
-  // Hosts have another registry.
+  // Resolve an alias here, because the hosts have a different flake registry.
   const isAlias = /^(?:flake:|[^:]*(?:\?|$))/.test(ref);
   const resolved = (isAlias && (await metadataOf(programs, ref, '--no-update-lock-file')).resolvedUrl) || ref;
   const checkout = await checkoutOf(programs, resolved);

@@ -1,4 +1,4 @@
-/** Evaluates the derivations of guests, and remembers them on disk. */
+/** Evaluates the derivations of guests, and caches their paths on disk. */
 
 import { createHash } from 'node:crypto';
 import { mkdir, readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs/promises';
@@ -12,14 +12,16 @@ import type { Allocation, InlineSource, VmSpec } from '@n3x/core/model/vm/vm';
 import type { Terminal } from '../../../terminal/terminal.ts';
 import type { Programs } from './programs.ts';
 
-/** Maximum number of derivations on disk. Beyond that, the half that was used least recently goes. */
+/** Maximum number of cached derivations. Beyond that, the least recently used half is deleted. */
 const REMEMBERED_MAX = 4096;
 const DERIVATION = /^\/\S+\.drv$/;
 const RUNNER = 'config.microvm.declaredRunner.drvPath';
 const OUTPUT = 'n3xDerivation';
 
-/** The same for every guest, so that only its sources make a difference. */
-function madeUp({ interfaces, forwards }: InlineSource): Allocation {
+/**
+ * Returns a dummy allocation. It is the same in every evaluation, so that only a guest's sources affect its derivation.
+ */
+function dummyAllocation({ interfaces, forwards }: InlineSource): Allocation {
   return {
     cid: 3,
     macs: interfaces.map((_, at) => `02:00:00:00:00:0${at}`),
@@ -40,13 +42,13 @@ function flakeOf(name: string, spec: VmSpec, system: NixSystem): Readonly<Record
     return { 'flake.nix': `{ inputs.it.url = ${nixString(source.ref)}; outputs = ${outputs}; }\n` };
   }
   const fixed = { uid: 'compared', hardware: NEWEST_HARDWARE, nixpkgs: '', microvm: '' };
-  const input = { ...fixed, name, spec, system, allocation: madeUp(source) };
+  const input = { ...fixed, name, spec, system, allocation: dummyAllocation(source) };
   return writeFlake(input, { [OUTPUT]: expression(`inputs.self.nixosConfigurations.${nixString(name)}.${RUNNER}`) })
     .files;
 }
 
-/** The cache only saves time, so a disk that refuses it is no failure. */
-function unlessRefused<Value>(work: Promise<Value>): Promise<Value | undefined> {
+/** Ignores errors of the file system, because the cache only saves time. */
+function ignoreDiskError<Value>(work: Promise<Value>): Promise<Value | undefined> {
   return work.catch((error: unknown) => {
     if (error instanceof Error && 'errno' in error) return undefined;
     throw error;
@@ -55,7 +57,7 @@ function unlessRefused<Value>(work: Promise<Value>): Promise<Value | undefined> 
 
 /** The systems of guests. */
 export class Systems {
-  /** How many it has evaluated and remembered. */
+  /** The number of derivations that this instance has evaluated and added to the cache. */
   remembered = 0;
   readonly #programs: Programs;
   readonly #directory: string | undefined;
@@ -66,15 +68,18 @@ export class Systems {
     this.#directory = cache ? join(cache, 'n3x/guests') : undefined;
   }
 
-  /** The derivation of a guest's runner. `isPinned`: all its references are. Rejects with `FlakeError`. */
+  /**
+   * Returns the derivation of a guest's runner. The cache is used only with `isPinned`, which says that all references
+   * of the spec are pinned. Rejects with `FlakeError`.
+   */
   async derivation(name: string, spec: VmSpec, system: NixSystem, isPinned: boolean): Promise<string> {
     const files = flakeOf(name, spec, system);
     const key = createHash('sha256').update(JSON.stringify(files)).digest('hex');
     const directory = isPinned ? this.#directory : undefined;
-    const known = directory && (await unlessRefused(recall(join(directory, key))));
+    const known = directory && (await ignoreDiskError(recall(join(directory, key))));
     if (known && DERIVATION.test(known)) return known;
     const found = String(await this.#programs.evaluate(files, OUTPUT, `the guest ${name}`));
-    if (directory && (await unlessRefused(remember(directory, key, found)))) this.remembered += 1;
+    if (directory && (await ignoreDiskError(remember(directory, key, found)))) this.remembered += 1;
     return found;
   }
 }

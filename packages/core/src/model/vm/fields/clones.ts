@@ -8,8 +8,8 @@ export function clonedVolumes(volumes: Volume[]): Cloned<Volume[]> {
   return { value: volumes.map(({ from: _, ...one }) => one), leftOut: [] };
 }
 
-/** In the mode `passthru`, a guest has a link of the host to itself. */
-function ownLink(one: Interface): string | undefined {
+/** Returns the host link that an interface uses exclusively, which a macvtap in the mode `passthru` does. */
+function exclusiveLink(one: Interface): string | undefined {
   return one.type === 'macvtap' && one.mode === 'passthru' ? one.link : undefined;
 }
 
@@ -23,19 +23,24 @@ function withoutAddresses({ mac: _, ...one }: Interface): Interface {
   return rest;
 }
 
-/** Without chosen MACs, fixed addresses and whole links of the host. */
+/**
+ * Returns a clone's interfaces: without fixed MACs and addresses, and without interfaces that use a host link
+ * exclusively.
+ */
 export function clonedInterfaces(interfaces: Interface[]): Cloned<Interface[]> {
   return {
-    value: interfaces.filter((one) => ownLink(one) === undefined).map(withoutAddresses),
+    value: interfaces.filter((one) => exclusiveLink(one) === undefined).map(withoutAddresses),
     leftOut: [
       ...interfaces.flatMap(({ mac }) => mac ?? []).map((mac) => `the MAC ${mac}`),
       ...interfaces.flatMap(fixedAddresses).map((address) => `the address ${address}`),
-      ...interfaces.flatMap((one) => ownLink(one) ?? []).map((link) => `the link ${link}`),
+      ...interfaces.flatMap((one) => exclusiveLink(one) ?? []).map((link) => `the link ${link}`),
     ],
   };
 }
 
-/** The cluster chooses other host ports. */
+/**
+ * Returns a clone's port forwards, without fixed host ports and cluster ports. The cluster chooses other host ports.
+ */
 export function clonedForwards(forwards: Forward[]): Cloned<Forward[]> {
   const leftOut: string[] = [];
   for (const { hostPort, clusterPort } of forwards) {
@@ -45,12 +50,15 @@ export function clonedForwards(forwards: Forward[]): Cloned<Forward[]> {
   return { value: forwards.map(({ protocol, guestPort }) => ({ protocol, guestPort })), leftOut };
 }
 
-/** The clone of a member belongs to no set. */
+/** Returns a clone's labels, without the set label: the clone of a member belongs to no set. */
 export function clonedLabels({ [SET_LABEL]: set, ...value }: Record<string, string>): Cloned<Record<string, string>> {
   return { value, leftOut: set === undefined ? [] : [`the membership in the set ${set}`] };
 }
 
-/** For a field that a clone does not get at all. `noun` comes before each of its values. */
+/**
+ * Makes the clone rule for a field that a clone does not get at all. Each value is reported as left out, with `noun`
+ * before it.
+ */
 export function leftOutAs(noun: string): (value: string | string[] | undefined) => Cloned<undefined> {
   return (value = []) => ({ value: undefined, leftOut: [value].flat().map((one) => `${noun} ${one}`) });
 }

@@ -1,4 +1,8 @@
-/** What a row of the table says about a field of a VM's spec, and how it reaches that field's value. */
+/**
+ * The types behind the table of VM fields. The table has one `Row` for each field of a VM's spec, which says how
+ * updates, clones, rollbacks, backup tests, live migrations and permissions treat that field. {@link fieldsOf} turns
+ * rows into `VmField`s, which operate on whole specs.
+ */
 
 import type { Note } from '../../note.ts';
 import type { Approved } from '../../project/project.ts';
@@ -16,9 +20,9 @@ import type { VmSpec } from '../vm.ts';
  */
 export type Change = 'immediate' | 'agent' | 'build' | 'system' | 'start' | Note;
 
-/** The settings that rule a live migration out. The first of a VM is named. */
+/** The settings that prevent a live migration. If a VM has several, the first is reported. */
 export const SPEC_OBSTACLES = ['hypervisor', 'architecture', 'device', 'userNetwork', 'routedTap'] as const;
-/** One of them. */
+/** A setting that prevents a live migration. */
 export type SpecObstacle = (typeof SPEC_OBSTACLES)[number];
 
 /** A project, and what its members may use. */
@@ -27,35 +31,40 @@ export interface Approvals {
   readonly approved: Approved | undefined;
 }
 
-/** What a clone gets, and a few words for each setting that only its source can have. */
+/**
+ * The value that a clone gets, and a short description of each setting that was left out because only the source can
+ * have it.
+ */
 export interface Cloned<Value> {
   readonly value: Value;
   readonly leftOut: readonly string[];
 }
 
-/** The decisions about one field. They also cover its parts, such as each volume's pool. */
+/** The rules for one field. They also cover its parts, such as each volume's pool. */
 export interface Row<Value> {
   readonly change: Change | ((spec: VmSpec) => Change);
-  /** Set if a new value must suit the build. So it waits while a new build waits for the next start. */
+  /**
+   * Set if a new value must match the build. It then stays pending for as long as a new build waits for the next start.
+   */
   readonly suitsBuild?: true;
   readonly clone: 'kept' | ((value: Value) => Cloned<Value>);
-  /** Whether the VM keeps its present value when it goes back to the `earlier` spec. */
+  /** Whether the VM keeps its current value when it rolls back to the `earlier` spec. */
   readonly rollback: 'restored' | 'kept' | ((earlier: VmSpec) => boolean);
   /** Its value in the test of a backup, which has no network and must not affect other VMs. */
   readonly test: 'kept' | ((value: Value) => Value);
   readonly blocksLiveMigration: false | ((value: Value) => SpecObstacle | undefined);
-  /** A sentence for each way in which it reaches beyond the VM: into its host, or into other projects. */
+  /** Yields a sentence for each access that the value gives beyond the VM: to its host, or to other projects. */
   readonly privileged: false | ((value: Value, approvals: Approvals, spec: VmSpec) => Iterable<string>);
-  /** Whether a support bundle also removes its text from logs and messages. */
+  /** Whether a support bundle also removes the field's value from logs and messages. */
   readonly isPrivate: boolean;
-  /** A value that means the same as none. */
+  /** A value that is equivalent to leaving the field out. */
   readonly absent?: Value;
 }
 
 /** A row for each field of an object, optional fields included. */
 export type Rows<Part, Key extends keyof Part = keyof Part> = { readonly [One in Key & string]: Row<Part[One]> };
 
-/** An object within a spec. */
+/** Reads and writes one nested object of a spec. */
 export interface SpecPart<Part> {
   readonly path: readonly string[];
   /** Undefined if the spec has no such object. */

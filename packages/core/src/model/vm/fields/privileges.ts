@@ -1,4 +1,7 @@
-/** Why the value of a field needs the role `privileged`. Each reason is one sentence. */
+/**
+ * Checks which values of a VM's fields need the role `privileged`. Each function yields one sentence for every reason
+ * that it finds, or for the approval that would lift it, and nothing if the value is allowed.
+ */
 
 import { pastedWord } from '../../../base/shell-word.ts';
 import { DEFAULT_READINESS, type Probe } from '../health.ts';
@@ -8,22 +11,23 @@ import type { Approvals } from './field.ts';
 
 function* ofFlake(ref: string, attribute: string | undefined, { project, approved }: Approvals): Generator<string> {
   const exact = attribute === undefined ? ref : `${ref}#${attribute}`;
-  // Only the whole text counts. A longer reference can name a commit of a fork, or another server.
+  // Only an exact match counts. A reference that merely begins with an approved one can name a commit of a fork, or
+  // another server.
   if (approved?.sources.some((one) => one === ref || one === exact) === true) return;
   yield `Or an admin approves its flake: \`n3xctl project set ${project} --source ${pastedWord(exact)}\``;
 }
 
-/** For the flake that defines a guest. */
+/** Checks that the project has approved the flake that defines a guest. */
 export function ofOwnFlake(ref: string, approvals: Approvals, { source }: VmSpec): Iterable<string> {
   return ofFlake(ref, source.kind === 'flake' ? source.attribute : undefined, approvals);
 }
 
-/** For a flake that replaces the host's nixpkgs or microvm.nix. */
+/** Checks that the project has approved a flake that replaces the host's nixpkgs or microvm.nix. */
 export function ofInput(ref: string | undefined, approvals: Approvals): Iterable<string> {
   return ref === undefined ? [] : ofFlake(ref, undefined, approvals);
 }
 
-/** Hosts run parts of a guest's configuration as root. */
+/** Checks that each module comes from an approved flake, because hosts run parts of a guest's configuration as root. */
 export function* ofModules(modules: readonly GuestModule[], approvals: Approvals): Generator<string> {
   for (const one of modules) {
     if (one.kind === 'flake') yield* ofFlake(one.ref, one.attribute, approvals);
@@ -31,7 +35,7 @@ export function* ofModules(modules: readonly GuestModule[], approvals: Approvals
   }
 }
 
-/** For the networks that a project has not approved. */
+/** Checks that the project has approved each network. */
 export function* ofNetworks(
   choices: readonly { readonly network: string }[] | undefined,
   { project, approved }: Approvals,
@@ -42,7 +46,7 @@ export function* ofNetworks(
   }
 }
 
-/** For interfaces whose packets no approved network filters. */
+/** Checks that each interface uses user networking, or is a tap that an approved network filters. */
 export function* ofInterfaces(interfaces: readonly Interface[], approvals: Approvals): Generator<string> {
   for (const one of interfaces) {
     if (one.type === 'user') continue;
@@ -58,7 +62,7 @@ function isReserved(port: number): boolean {
   return port < 1024 || (port >= 7420 && port <= 7449);
 }
 
-/** For ports that others may need. */
+/** Checks for forwards that take a port of the cluster's virtual IP, or a reserved port of the host. */
 export function* ofForwards(forwards: readonly Forward[]): Generator<string> {
   for (const { hostPort, clusterPort } of forwards) {
     if (clusterPort !== undefined) yield `It takes port ${clusterPort} of the cluster's virtual IP`;
@@ -66,7 +70,7 @@ export function* ofForwards(forwards: readonly Forward[]): Generator<string> {
   }
 }
 
-/** Probes run on the host. */
+/** Checks for probes that run a program on the host, or whose pattern could keep the host busy. */
 export function* ofProbe(probe: Probe | undefined): Generator<string> {
   if (probe?.type === 'command') yield 'Its probe runs a program on the host';
   if (probe?.type !== 'console') return;
@@ -75,7 +79,7 @@ export function* ofProbe(probe: Probe | undefined): Generator<string> {
   if (/[*+?{(]/.test(probe.pattern)) yield 'Its console pattern could keep the host busy: use plain text';
 }
 
-/** A priority above the default takes room from others. */
+/** Checks for a priority above the default, which can preempt other VMs. */
 export function ofPriority(priority = 0): string[] {
   return priority > 0 ? ['Its priority lets it preempt the VMs of other projects'] : [];
 }

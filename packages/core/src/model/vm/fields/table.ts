@@ -1,6 +1,8 @@
 /**
- * Every field of a VM's spec, with the decisions about it. A field without a row fails the type check. `apply` reads this
- * table, so a change of an existing row's `change`, `clone`, `rollback` or `blocksLiveMigration` needs a new command format.
+ * A table with one row for every field of a VM's spec, which says how updates, clones, rollbacks, backup tests, live
+ * migrations and permissions treat it. `field.ts` explains the columns. A field without a row fails the type check.
+ * `apply` reads this table, so a change of an existing row's `change`, `clone`, `rollback` or `blocksLiveMigration`
+ * needs a new command format.
  */
 import type { Boot } from '../boot.ts';
 import { DEFAULT_READINESS } from '../health.ts';
@@ -19,7 +21,10 @@ import {
   ofProbe,
 } from './privileges.ts';
 
-/** A part of the guest's machine or system. Every copy of the VM has it. */
+/**
+ * The row for a part of the guest's machine or system. A change needs a new build, and clones and test VMs keep the
+ * value.
+ */
 const BUILT = {
   change: 'build',
   clone: 'kept',
@@ -29,22 +34,25 @@ const BUILT = {
   privileged: false,
   isPrivate: false,
 } as const;
-/** Like `BUILT`, for an input of its NixOS system. */
+/** Like `BUILT`, for an input of the guest's NixOS system. */
 const OF_SYSTEM = { ...BUILT, change: 'system' } as const;
-/** A part of the machine that the host applies at each start. */
+/** The row for a part of the machine that the host applies at each start. */
 const AT_START = { ...BUILT, change: 'start' } as const;
-/** How the cluster treats the VM. The test VM of a backup does not get it. */
+/** The row for a setting of how the cluster treats the VM. The test VM of a backup does not get it. */
 const POLICY = { ...BUILT, change: 'immediate', rollback: 'kept', test: () => undefined } as const;
 /** Like `POLICY`, but it must suit the guest, so a rollback restores it with the build. */
 const FOR_GUEST = { ...POLICY, rollback: 'restored', suitsBuild: true } as const;
-/** A resource of the host that the VM uses, such as a device. */
+/** The row for a resource of the host that the VM uses, such as a device. */
 const BORROWED = {
   ...BUILT,
   test: () => undefined,
   blocksLiveMigration: (list: readonly unknown[] = []) => (list.length > 0 ? 'device' : undefined),
 } as const;
 
-/** The evaluation of a user's own flake decides its size. The spec only reserves room until then. */
+/**
+ * Returns how a change of vCPUs or memory takes effect. A user's own flake sets its size when it is evaluated, and the
+ * spec only reserves capacity until then, so no build is needed.
+ */
 function changeOfSize({ source }: VmSpec): Change {
   return source.kind === 'inline' ? 'build' : 'immediate';
 }
@@ -90,7 +98,8 @@ const INLINE: Rows<InlineSource, Exclude<keyof InlineSource, 'boot'>> = {
   sshKeys: {
     ...BUILT,
     change: ({ source }) => (bootOf(source) === undefined ? 'build' : 'agent'),
-    // A rollback must not let a removed key in again. That is possible only with cloud-init, whose keys are not in the build.
+    // A rollback keeps the current keys, so that a removed key cannot log in again. That works only with cloud-init,
+    // whose keys are not part of the build.
     rollback: ({ source }) => bootOf(source)?.cloudInit === true,
   },
   hardware: BUILT,

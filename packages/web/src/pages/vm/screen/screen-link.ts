@@ -1,13 +1,16 @@
-/** Keeps the page connected to a screen, through restarts and moves of its VM. */
+/** Keeps the page connected to the VNC console of a VM, and reconnects after the VM restarts or migrates. */
 import type { ErrorBody } from '@n3x/core/base/errors';
 import RFB from '@novnc/novnc';
 import { guestSocket, type Remark } from '../../../api/guest-socket.ts';
 
-/** Pauses between attempts. They begin short, because installers want a key soon. They end, because each is audited. */
+/**
+ * Pauses between connection attempts. The first are short, because installers wait only briefly for a key press. The
+ * attempts are limited, because each is written to the audit log.
+ */
 const PAUSES_MS = [250, 250, 250, 250, 500, 500, 1000, 1000, 2000, 4000, 8000, 15_000, 30_000];
-/** A connection that lasts this long begins the pauses anew. */
+/** A connection that lasts this long resets the back-off. */
 const STEADY_MS = 5000;
-const FINAL: readonly ErrorBody['code'][] = ['N3X_FORBIDDEN', 'N3X_UNAUTHENTICATED', 'N3X_REFUSED'];
+const FATAL_CODES: readonly ErrorBody['code'][] = ['N3X_FORBIDDEN', 'N3X_UNAUTHENTICATED', 'N3X_REFUSED'];
 
 /** `waiting`: the VM has no process. `closed`: no further attempt follows. */
 export interface LinkState extends Remark {
@@ -15,33 +18,36 @@ export interface LinkState extends Remark {
   readonly screen?: RFB;
 }
 
-/** The connections to one screen, one at a time. */
+/** Manages the connections to one VNC console, one at a time. */
 export interface ScreenLink {
-  /** Tells whether the VM has a process, and tries at once. An open connection stays, because it is the newer fact. */
+  /**
+   * Tells the link whether the VM has a process, and connects at once if it has. An open connection is kept, because it
+   * is more recent evidence than `runs`.
+   */
   expect(runs: boolean): void;
   close(): void;
 }
 
-/** Draws the screen of the VM `name` into `target`. */
+/** Draws the VNC console of the VM `name` into `target`, and calls `show` on each change of state. */
 export function linkScreen(target: HTMLElement, name: string, show: (state: LinkState) => void): ScreenLink {
   let socket: WebSocket | undefined;
   let timer: ReturnType<typeof setTimeout> | undefined;
   let expected = false;
   let failures = 0;
-  const ended = ({ error }: Remark) => {
+  const onClosed = ({ error }: Remark) => {
     socket = undefined;
     if (!expected) return show({ phase: 'waiting' });
-    const pauseMs = error && FINAL.includes(error.code) ? undefined : PAUSES_MS[failures++];
+    const pauseMs = error && FATAL_CODES.includes(error.code) ? undefined : PAUSES_MS[failures++];
     if (pauseMs !== undefined) timer = setTimeout(connect, pauseMs);
     show({ phase: pauseMs === undefined ? 'closed' : 'connecting', ...(error && { error }) });
   };
   const connect = () => {
     let last: Remark = {};
     let connectedAtMs = Number.POSITIVE_INFINITY;
-    const own = guestSocket('openVmScreen', name, (remark) => {
+    const thisSocket = guestSocket('openVmScreen', name, (remark) => {
       last = remark;
       if (remark.error !== undefined) return;
-      const screen = new RFB(target, own);
+      const screen = new RFB(target, thisSocket);
       screen.background = 'none';
       screen.scaleViewport = true;
       screen.showDotCursor = true;
@@ -51,11 +57,11 @@ export function linkScreen(target: HTMLElement, name: string, show: (state: Link
         show({ ...remark, phase: 'connected', screen });
       });
     });
-    own.addEventListener('close', () => {
+    thisSocket.addEventListener('close', () => {
       if (performance.now() - connectedAtMs > STEADY_MS) failures = 0;
-      if (socket === own) ended(last);
+      if (socket === thisSocket) onClosed(last);
     });
-    socket = own;
+    socket = thisSocket;
   };
   return {
     expect: (runs) => {

@@ -1,15 +1,20 @@
-/** Types a text into a screen. Firmware and installers have no clipboard. */
+/** Types a string into the VNC console, key by key. Firmware and installers have no clipboard. */
 import type RFB from '@novnc/novnc';
 import { h } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { View } from '../../../parts/elements.ts';
 import { strokeOf } from './us-keyboard.ts';
 
-/** QEMU takes 10 ms for each press and release, and drops keys when too many wait. */
+/**
+ * Interval between keystrokes. QEMU takes 10 ms for each press and release, and drops keys when too many are queued.
+ */
 const STROKE_MS = 50;
 const CHARACTERS_MAX = 4096;
 
-/** With noVNC's `sendKey`, the guest's Caps Lock would swap the case. noVNC switches it off only for events of a keyboard. */
+/**
+ * Types one character by dispatching keyboard events on noVNC's canvas. With `sendKey`, the guest's Caps Lock would
+ * swap the case, because noVNC switches it off only for keyboard events.
+ */
 function press(picture: HTMLElement | null, character: string): void {
   const stroke = strokeOf(character);
   if (stroke === undefined) return;
@@ -27,7 +32,10 @@ function problemOf(text: string): string {
     : `A US keyboard cannot type ${JSON.stringify(missing)}. Use your own keyboard for it.`;
 }
 
-/** A field and its button. The field keeps what is not typed yet, also when the connection ends. */
+/**
+ * An input field with a Type button. The field keeps the characters that are not typed yet, even if the connection
+ * ends.
+ */
 export function Typist({ screen, picture }: { screen: RFB | undefined; picture: HTMLElement | null }): View {
   const [text, setText] = useState('');
   const [target, setTarget] = useState<RFB>();

@@ -1,4 +1,7 @@
-/** The keys of an American keyboard. A guest gets keys and no characters, and its layout is unknown. */
+/**
+ * Maps characters to the keys of a US keyboard. VNC gives a guest key presses instead of characters, and the guest's
+ * layout is unknown.
+ */
 
 /** A key by its `KeyboardEvent.code`. */
 export interface Stroke {

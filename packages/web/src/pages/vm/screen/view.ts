@@ -1,4 +1,4 @@
-/** The screen of a VM. This module brings noVNC, so load it on demand. */
+/** The VNC console of a VM. This module imports noVNC, so load it on demand. */
 import type { VmView } from '@n3x/core/api/schemas';
 import { h } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
@@ -13,6 +13,7 @@ import { Typist } from './typist.ts';
 /** The keysym of the Enter key. */
 const RETURN = 0xff0d;
 
+/** Returns the badge's tone, the badge's label and a hint for the state of the connection. */
 function describe({ phase, input, others, error }: LinkState, vm: VmView): [Tone, string, string] {
   if (phase === 'waiting') return ['quiet', phase, `The VNC console opens when ${vm.name} starts.`];
   if (phase === 'connecting') return ['busy', phase, error?.message ?? ''];
@@ -25,13 +26,13 @@ function describe({ phase, input, others, error }: LinkState, vm: VmView): [Tone
 async function toggleFullScreen(element: HTMLElement | null): Promise<void> {
   if (document.fullscreenElement !== null) return await document.exitFullscreen();
   await element?.requestFullscreen();
-  // Without the lock, the browser only keeps a few keys to itself.
+  // The keyboard lock may fail. The browser then merely keeps a few shortcuts for itself.
   await Promise.allSettled([navigator.keyboard?.lock()]);
 }
 
 /** The screen with its controls. `runs` tells whether the VM has a process. */
 export function Screen({ vm, runs }: { vm: VmView; runs: boolean }): View {
-  const whole = useRef<HTMLDivElement>(null);
+  const container = useRef<HTMLDivElement>(null);
   const picture = useRef<HTMLDivElement>(null);
   const link = useRef<ScreenLink>(null);
   const [state, setState] = useState<LinkState>({ phase: 'connecting' });
@@ -43,7 +44,7 @@ export function Screen({ vm, runs }: { vm: VmView; runs: boolean }): View {
   const connect = () => link.current?.expect(runs);
   useEffect(connect, [vm.name, runs, vm.hostName, vm.status.pid, useCell(epoch)]);
   useLayoutEffect(() => {
-    // Keys for a field or a dialog must not suddenly go to the guest.
+    // Focus the console, unless the user is typing in a field or a dialog: those keys must not go to the guest.
     if (!document.activeElement?.closest('input, dialog')) screen?.focus({ preventScroll: true });
   }, [screen]);
   const [isZoomed, zoom] = useState(false);
@@ -53,41 +54,41 @@ export function Screen({ vm, runs }: { vm: VmView; runs: boolean }): View {
     screen.clipViewport = isZoomed;
     screen.dragViewport = isZoomed;
   }, [screen, isZoomed]);
-  // The guest gets Tab and Escape, so the keyboard needs another way out, and a way back.
+  // Ctrl-] moves the focus to the toolbar, because the guest gets Tab and Escape.
   const onKeyDownCapture = (event: KeyboardEvent) => {
-    // Many layouts have ] only with AltGr, or not at all. There its place on a US keyboard counts.
+    // Many layouts have ] only with AltGr, or not at all, so also accept the key at its US position.
     const isBracket = event.key === ']' || (event.code === 'BracketRight' && !event.shiftKey);
     if (!event.ctrlKey || event.altKey || !isBracket) return;
     event.preventDefault();
     event.stopPropagation();
-    whole.current?.querySelector<HTMLElement>('.toolbar > button:last-child')?.focus();
+    container.current?.querySelector<HTMLElement>('.toolbar > button:last-child')?.focus();
   };
   // noVNC releases held keys only when the window loses the focus. The guest would keep Ctrl pressed.
   const onBlurCapture = () => dispatchEvent(new Event('blur'));
   const onFocus = () => screen?.focus();
-  const interrupt = () => {
+  const sendCtrlAltDel = () => {
     screen?.sendCtrlAltDel();
     onFocus();
   };
   const enlarge = () =>
-    toggleFullScreen(whole.current).then(onFocus, (error) => announce('bad', 'No full screen', [String(error)]));
+    toggleFullScreen(container.current).then(onFocus, (error) => announce('bad', 'No full screen', [String(error)]));
   const [tone, word, hint] = describe(state, vm);
   return h(
     'div',
-    { class: 'display', ref: whole },
+    { class: 'display', ref: container },
     box(
       'toolbar',
       h('div', { class: 'actions', role: 'status' }, badge(tone, word), dim(hint)),
       state.phase === 'closed' && button('Connect again', connect),
       !session.readOnly && [
         h(Typist, { screen, picture: picture.current }),
-        // A phone shows its keyboard only for the field, which cannot hold this key.
+        // A phone shows its keyboard only for the text field, which cannot hold the Enter key.
         h(
           'button',
           { type: 'button', disabled: screen === undefined, onClick: () => screen?.sendKey(RETURN, 'Enter') },
           'Enter',
         ),
-        h('button', { type: 'button', disabled: screen === undefined, onClick: interrupt }, 'Ctrl-Alt-Del'),
+        h('button', { type: 'button', disabled: screen === undefined, onClick: sendCtrlAltDel }, 'Ctrl-Alt-Del'),
       ],
       button(isZoomed ? 'Fit' : 'Actual size', () => zoom(!isZoomed)),
       button('Full screen', enlarge),

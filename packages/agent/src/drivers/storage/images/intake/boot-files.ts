@@ -1,4 +1,7 @@
-/** Lists `/EFI/BOOT` without mounting anything. Any content gives a list, after a bounded number of reads. */
+/**
+ * Lists `/EFI/BOOT` in a FAT or an ISO without mounting it. The content is untrusted: any bytes give a list, after a
+ * bounded number of reads.
+ */
 import { type Content, hasMagic, recordsOf, SECTOR } from './file-bytes.ts';
 import { ISO_START } from './formats.ts';
 
@@ -15,7 +18,7 @@ async function bootFiles(root: Directory): Promise<string[]> {
   return [...((await efi?.get('BOOT')?.())?.keys() ?? [])];
 }
 
-/** The short names in a FAT12, FAT16 or FAT32 that begins at the byte `start`. */
+/** Lists `/EFI/BOOT` by short names, in a FAT12, FAT16 or FAT32 that begins at the byte `start`. */
 export async function bootFilesOfFat({ read }: Content, start: number): Promise<string[]> {
   const boot = await read(start, SECTOR);
   const sector = boot.readUInt16LE(11);
@@ -34,7 +37,7 @@ export async function bootFilesOfFat({ read }: Content, start: number): Promise<
     const directory: Directory = new Map();
     for (const entry of recordsOf(bytes.subarray(0, DIRECTORY_BYTES_MAX), 32)) {
       if (entry[0] === 0) break;
-      // A part of a long name, or the label, which is often EFI too.
+      // Skip the parts of long names, and the volume label, which is often EFI too.
       if ((entry.readUInt8(11) & 8) !== 0) continue;
       const parts = [entry.toString('latin1', 0, 8).trim(), entry.toString('latin1', 8, 11).trim()];
       const first = entry.readUInt16LE(26) + (bits === 32 ? entry.readUInt16LE(20) * 65_536 : 0);
@@ -69,7 +72,7 @@ async function isoDirectory(content: Content, record: Buffer): Promise<Directory
   return directory;
 }
 
-/** The names in the tree of an ISO, and in its boot images (El Torito). */
+/** Lists `/EFI/BOOT` in the tree of an ISO, and in its boot images (El Torito). */
 export async function bootFilesOfIso(content: Content): Promise<string[]> {
   const names: string[] = [];
   const volume = await content.read(ISO_START, ISO_BLOCK);

@@ -1,9 +1,10 @@
 /**
- * Runs a program on a stranger's file. An image can name any file of the host, and qemu-img would copy it into the disk.
- * So bubblewrap gives the program a root with only itself, its libraries, its input and its output, and no network.
+ * Runs a program on an untrusted file, in a sandbox. An image can name any file of the host, and qemu-img would copy it
+ * into the disk. So bubblewrap gives the program a root with only itself, its libraries, its input and its output, and
+ * no network.
  *
- * n3xd's unit may not create namespaces, so under systemd a transient service starts the same sandbox. The settings of
- * systemd would not do in its place: where one of them cannot be applied, a service may run without it.
+ * n3xd's unit may not create namespaces, so under systemd a transient service starts the same sandbox. The sandbox
+ * settings of systemd cannot replace it: if one of them cannot be applied, a service may run without it.
  */
 import { randomUUID } from 'node:crypto';
 import { isAbsolute, join, resolve } from 'node:path';
@@ -19,7 +20,10 @@ export const OUTPUT = '/output';
 
 const MEMORY_BYTES = 2 ** 30;
 const TASKS_MAX = 256;
-/** An id that neither distributions nor systemd give out. Other processes of `nobody` could look into the sandbox. */
+/**
+ * The uid in the sandbox, which neither distributions nor systemd give out. With `nobody`, other processes of that user
+ * could look into the sandbox.
+ */
 const USER = 65_533;
 const START_MS = 60_000;
 const PACKAGES: Readonly<Record<string, string>> = {
@@ -30,12 +34,12 @@ const PACKAGES: Readonly<Record<string, string>> = {
 };
 /** Ends a service when its standard input closes, as it does with the end of n3xd or of systemd-run. */
 const LIFELINE = 'exec 3<&0; { read -r _ <&3; kill -KILL 0; } >/dev/null 2>&1 & exec "$@" 3<&- </dev/null';
-/** qemu-img always begins with this line in the sandbox, and then works. */
+/** A harmless warning that qemu-img always prints first in the sandbox. */
 const NO_DEVICES = /^.*\/dev\/null for OFD lock probing.*/;
 
 type Command = readonly [string, ...string[]];
 
-/** What a program may use. Its files are opened to all users, so their directory must be private. */
+/** What a program may use. Its files are made accessible to all users, so their directory must be private. */
 export interface Confinement extends Pick<RunOptions, 'timeoutMs' | 'output' | 'onOutput'> {
   /** The file at {@link INPUT}. */
   readonly reads: string;
@@ -53,7 +57,10 @@ async function locate(program: string): Promise<string> {
   throw new DriverFailure('Unsupported', text, false);
 }
 
-/** A program with its loader and libraries. With this variable, the loader lists them and runs nothing (ld.so(8)). */
+/**
+ * Returns the paths of a program, its loader and its libraries. With `LD_TRACE_LOADED_OBJECTS`, the loader lists them
+ * and runs nothing (ld.so(8)).
+ */
 async function filesOf(program: string): Promise<string[]> {
   const { stdout } = await exec([program, '--version'], { env: { LD_TRACE_LOADED_OBJECTS: '1' }, timeoutMs: START_MS });
   return [program, ...stdout.split(/\s+/).filter(isAbsolute)];
@@ -104,7 +111,7 @@ function asService(command: Command): Command {
   ];
 }
 
-/** What a program has said first about its failure. */
+/** Returns the first line of a failed program's stderr, or otherwise how it ended. */
 export function complaint({ stderr, spawnError, signal, code }: RunResult): string {
   return printable(
     stderr.replace(NO_DEVICES, '').trim().split('\n')[0] || (spawnError ?? signal ?? `exit code ${code}`),
@@ -135,7 +142,7 @@ export async function runConfined([name, ...args]: Command, confinement: Confine
     const text = `${name} has not finished the image in ${options.timeoutMs / 60_000} minutes: check the host's disk`;
     throw new DriverFailure('ConversionFailed', text, false);
   }
-  // The sandbox fails with the same exit code as its program.
+  // The exit code does not show whether the sandbox or its program failed, so test the sandbox with `--help`.
   const trial = await run(['--help'], { timeoutMs: START_MS });
   if (trial.code !== 0) {
     const text = `the host cannot run ${name} in a sandbox (${complaint(trial)}): allow namespaces, or add a raw image`;

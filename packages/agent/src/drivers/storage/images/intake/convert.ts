@@ -13,7 +13,7 @@ import { convertToRaw } from './qemu-img.ts';
 import { asFailure, damaged, refused, tooLarge } from './refusals.ts';
 import { type Bounds, copySparse, unpack } from './unpack.ts';
 
-/** A packed OVA with a packed disk has the most. */
+/** Maximum number of nested containers. A compressed OVA with a compressed disk has three. */
 const LAYERS_MAX = 3;
 
 /** What to convert. */
@@ -37,7 +37,10 @@ export interface Converted {
   readonly system?: NixSystem;
 }
 
-/** Leaves one file in the directory. Rejects with a `DriverFailure`, and then leaves none. */
+/**
+ * Converts the input to `image.raw` in the directory, and leaves no other file. Rejects with a `DriverFailure`, and
+ * then leaves none.
+ */
 export async function convertImage(job: Conversion): Promise<Converted> {
   const work = join(job.directory, 'converting');
   const path = join(job.directory, 'image.raw');
@@ -77,7 +80,9 @@ function isPacking(format: FileFormat): format is Packing {
   return PACKINGS.some((one) => one === format);
 }
 
-/** Replaces the file step by step, so that at most two forms of it take room. */
+/**
+ * Unpacks and converts the file to raw. Each step replaces the file, so that at most two forms of it take disk space.
+ */
 async function makeRaw(file: string, job: Conversion): Promise<Pick<Converted, 'type' | 'format'>> {
   const next = `${file}.next`;
   const layers: FileFormat[] = [];

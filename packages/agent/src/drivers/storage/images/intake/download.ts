@@ -7,13 +7,13 @@ import { constants, type FileHandle, open, rm } from '../../../../base/disk.ts';
 import { DriverFailure } from '../../../../base/failure.ts';
 import { readIfThere } from '../../../../base/files.ts';
 import { chunksOf } from './file-bytes.ts';
-import { type Answer, bodyOf, downloadFailed, get, type Patience, webUrl, wrongStatus } from './http-get.ts';
+import { type Answer, bodyOf, downloadFailed, get, type RequestLimits, webUrl, wrongStatus } from './http-get.ts';
 import { asFailure, tooLarge } from './refusals.ts';
 import { SparseFile } from './sparse-file.ts';
 import { fetchSum, type Sum } from './sums.ts';
 
 /** What to download. */
-export interface Download extends Patience {
+export interface Download extends RequestLimits {
   readonly url: string;
   /** The file, in an existing directory. While it is partial, `<to>.resume` has its version and its durable size. */
   readonly to: string;
@@ -60,7 +60,7 @@ async function expectedSum(job: Download, url: URL): Promise<Sum | undefined> {
   return await fetchSum(webUrl(job.checksum.sumsUrl), url, job);
 }
 
-/** What tells this version of a file from others. Weak tags do not. */
+/** Returns the validator that identifies this version of a file: a strong ETag, or otherwise its modification time. */
 function versionOf({ etag, 'last-modified': modified }: IncomingHttpHeaders): string | undefined {
   return etag === undefined || etag.startsWith('W/') ? modified : etag;
 }
@@ -96,7 +96,7 @@ class Transfer {
   readonly #url: URL;
   readonly #file: FileHandle;
   readonly #sum: Sum | undefined;
-  /** Stands for the URL in the note. */
+  /** A hash of the URL, which identifies it in the `.resume` file. */
   readonly #source: string;
   #tally: Tally;
 
@@ -118,13 +118,13 @@ class Transfer {
     return { sha256: this.#tally.sha256, bytes: this.#tally.bytes };
   }
 
-  /** Completes a partial file. False when that part is of no use. */
+  /** Completes a partial file. Returns false if the download must start again from the beginning. */
   async #resume(): Promise<boolean> {
     const note = /^(\w+) (\d+) ([ -~]+)\n$/.exec((await readIfThere(notePath(this.#job))) ?? '');
     const [, , durable = Number.POSITIVE_INFINITY, version] = note?.[1] === this.#source ? note : [];
     // After a power cut, a file can be longer than the data that has reached the disk.
     const size = Math.min((await this.#file.stat()).size, Number(durable));
-    // Without either, nothing would show that the parts belong to different files.
+    // Without a version or a checksum, nothing would show if the two parts belong to different files.
     if (version === undefined && this.#sum === undefined) return false;
     if (size === 0 || size > this.#job.limitBytes) return false;
     await this.#file.truncate(size);
@@ -153,8 +153,8 @@ class Transfer {
     const { statusCode, headers } = answer.response;
     if (statusCode !== 200) throw wrongStatus(answer, 'the image');
     this.#tally = new Tally(this.#sum);
-    // A crash must not leave the old note with the new bytes.
-    await this.#note(0, undefined);
+    // A crash must not leave the old `.resume` file with the new bytes.
+    await this.#writeResumeFile(0, undefined);
     await this.#file.truncate(0);
     const length = headers['content-length'];
     await this.#append(answer, versionOf(headers), length === undefined ? undefined : Number(length));
@@ -171,7 +171,7 @@ class Transfer {
     throw new DriverFailure('ChecksumMismatch', text, false);
   }
 
-  async #note(bytes: number, version: string | undefined): Promise<void> {
+  async #writeResumeFile(bytes: number, version: string | undefined): Promise<void> {
     await using note = await open(notePath(this.#job), 'w', 0o600);
     await note.writeFile(`${this.#source} ${bytes} ${version ?? ''}\n`);
     await note.datasync();
@@ -182,7 +182,10 @@ class Transfer {
     const tally = this.#tally;
     if (total !== undefined && total > limitBytes) throw tooLarge(limitBytes, total);
     onProgress(tally.bytes, total);
-    const sparse = new SparseFile(this.#file, { start: tally.bytes, onDurable: (bytes) => this.#note(bytes, version) });
+    const sparse = new SparseFile(this.#file, {
+      start: tally.bytes,
+      onDurable: (bytes) => this.#writeResumeFile(bytes, version),
+    });
     try {
       for await (const chunk of bodyOf(answer, this.#job)) {
         if (tally.bytes + chunk.length > limitBytes) throw tooLarge(limitBytes);

@@ -1,6 +1,6 @@
 /** Reads files whose content nobody has checked. */
 import { type FileHandle, open } from '../../../../base/disk.ts';
-import { passed } from '../../copy/chunk-memory.ts';
+import { countTransferred } from '../../copy/chunk-memory.ts';
 import type { ByteRange } from '../../pools/pool-driver.ts';
 
 const CHUNK_BYTES = 256 * 1024;
@@ -35,7 +35,7 @@ export async function withContent<T>(path: string, work: (content: Content) => P
 export async function* chunksOf(file: FileHandle, { offset, length }: ByteRange, signal: AbortSignal) {
   for (let done = 0; done < length; ) {
     signal.throwIfAborted();
-    passed(CHUNK_BYTES);
+    countTransferred(CHUNK_BYTES);
     const bytes = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, length - done));
     const { bytesRead } = await file.read(bytes, 0, bytes.length, offset + done);
     if (bytesRead === 0) throw new Error('the file of the image has become shorter');

@@ -1,4 +1,7 @@
-/** Tells the format of a file by its content, and refuses what its header gives away. qemu-img never guesses a format. */
+/**
+ * Detects the format of a file by its content, and refuses images whose header shows a problem. So qemu-img never has
+ * to guess a format.
+ */
 import { type Content, hasMagic, SECTOR } from './file-bytes.ts';
 import { damaged, namesOtherFile, refused, tooLarge } from './refusals.ts';
 
@@ -51,7 +54,7 @@ function encrypted(): Error {
   return refused('the image is encrypted: decrypt it with qemu-img convert, and add the result');
 }
 
-/** Throws for a file that is certainly no image. */
+/** Detects the format of a file. Throws if it is certainly not an image that n3x can read. */
 export async function formatOf({ read, size }: Content): Promise<FileFormat> {
   const head = await read(0, Math.min(size, HEAD_BYTES));
   const [, foreign] = Object.entries(FOREIGN).find(([magic]) => hasMagic(head, magic)) ?? [];

@@ -1,4 +1,7 @@
-/** A GET that follows redirects and ends when its server is silent. Messages name only the server: URLs may hold secrets. */
+/**
+ * An HTTP GET that follows redirects, and fails when its server stalls. Messages name only the server, because URLs may
+ * hold secrets.
+ */
 
 import { isUtf8 } from 'node:buffer';
 import { type IncomingMessage, STATUS_CODES } from 'node:http';
@@ -11,8 +14,8 @@ const REDIRECTS = [301, 302, 303, 307, 308];
 const REDIRECTS_MAX = 10;
 const STALL_MS = 60_000;
 
-/** What ends a request. */
-export interface Patience {
+/** The abort signal and the time limit of a request. */
+export interface RequestLimits {
   readonly signal: AbortSignal;
   /** Longest silence of a server, in ms. Default: a minute. */
   readonly stallMs?: number;
@@ -56,7 +59,12 @@ function stalled(server: string, ms: number): DriverFailure {
   return downloadFailed(`${server} has sent nothing for ${ms / 1000} s: check the network, and try again`, true);
 }
 
-async function ask(url: URL, reach: Reach, headers: Record<string, string>, { signal, stallMs = STALL_MS }: Patience) {
+async function ask(
+  url: URL,
+  reach: Reach,
+  headers: Record<string, string>,
+  { signal, stallMs = STALL_MS }: RequestLimits,
+) {
   const silence = new AbortController();
   const timer = setTimeout(() => silence.abort(), stallMs);
   try {
@@ -72,8 +80,8 @@ async function ask(url: URL, reach: Reach, headers: Record<string, string>, { si
     if (error instanceof DriverFailure) throw error;
     if (silence.signal.aborted) throw stalled(url.host, stallMs);
     if (error instanceof UntrustedServer) {
-      const way = "add its authority to the host's certificates, or upload the file";
-      throw downloadFailed(`the certificate of ${url.host} is not trusted: ${way}`, false);
+      const advice = "add its authority to the host's certificates, or upload the file";
+      throw downloadFailed(`the certificate of ${url.host} is not trusted: ${advice}`, false);
     }
     throw downloadFailed(`cannot download from ${url.host}: ${error instanceof Error ? error.message : error}`, true);
   } finally {
@@ -81,8 +89,11 @@ async function ask(url: URL, reach: Reach, headers: Record<string, string>, { si
   }
 }
 
-/** Resolves with any status but a redirect. A login in the URL goes only to its own server. */
-export async function get(first: URL, headers: Record<string, string>, patience: Patience): Promise<Answer> {
+/**
+ * Sends a GET, follows redirects, and resolves with any other status. A login in the URL is sent only to the first
+ * server.
+ */
+export async function get(first: URL, headers: Record<string, string>, patience: RequestLimits): Promise<Answer> {
   const reach = new Reach(first);
   let url = first;
   for (let redirects = 0; redirects <= REDIRECTS_MAX; redirects++) {
@@ -102,13 +113,16 @@ export async function get(first: URL, headers: Record<string, string>, patience:
 
 /** The failure for an unwanted status. `what` was asked for. */
 export function wrongStatus({ server, response: { statusCode = 0 } }: Answer, what: string): DriverFailure {
-  const mayPass = statusCode >= 500 || statusCode === 408 || statusCode === 429;
+  const isTemporary = statusCode >= 500 || statusCode === 408 || statusCode === 429;
   const status = `${statusCode} ${STATUS_CODES[statusCode] ?? ''}`.trim();
-  return downloadFailed(`${server} answers ${status} for ${what}: ${mayPass ? 'try later' : 'check the URL'}`, mayPass);
+  return downloadFailed(
+    `${server} answers ${status} for ${what}: ${isTemporary ? 'try later' : 'check the URL'}`,
+    isTemporary,
+  );
 }
 
 /** The content of an answer. The time that the caller takes for a chunk does not count as silence. */
-export async function* bodyOf({ server, response }: Answer, { signal, stallMs = STALL_MS }: Patience) {
+export async function* bodyOf({ server, response }: Answer, { signal, stallMs = STALL_MS }: RequestLimits) {
   const watch = () => setTimeout(() => response.destroy(stalled(server, stallMs)), stallMs);
   const chunks: AsyncIterable<Buffer> = response;
   let timer = watch();
@@ -120,7 +134,7 @@ export async function* bodyOf({ server, response }: Answer, { signal, stallMs = 
       yield chunk;
       timer = watch();
     }
-    // An answer without a length ends regularly when its connection is closed.
+    // An answer without a length ends without an error when an abort closes its connection.
     signal.throwIfAborted();
   } catch (error) {
     if (error instanceof DriverFailure) throw error;

@@ -1,4 +1,4 @@
-/** What the tables of a raw disk or an ISO say: how long it must be, and for which processors it is. */
+/** Reads the partition tables of a raw disk or an ISO, to find its minimum size and its architecture. */
 import { bootFilesOfFat, bootFilesOfIso, ISO_BLOCK } from './boot-files.ts';
 import { type Content, hasMagic, recordsOf, SECTOR } from './file-bytes.ts';
 import { ISO_START } from './formats.ts';
@@ -9,7 +9,7 @@ export type ImageSystem = 'x86_64-linux' | 'aarch64-linux' | 'riscv64-linux';
 const ESP = ['c12a7328-f81f-11d2-ba4b-00a0c93ec93b', 'ef'];
 const ESPS_MAX = 4;
 /** Types of root partitions (Discoverable Partitions Specification), and UEFI's default boot loaders. */
-const SIGNS: ReadonlyMap<string, ImageSystem> = new Map([
+const SYSTEM_HINTS: ReadonlyMap<string, ImageSystem> = new Map([
   ['4f68bce3-e8cd-4db1-96e7-fbcaf984b709', 'x86_64-linux'],
   ['b921b045-1df0-41c3-af44-4c6f280d3fae', 'aarch64-linux'],
   ['72ec70a6-cf74-40e6-bd49-4bda08e8f224', 'riscv64-linux'],
@@ -34,7 +34,7 @@ function guidOf(entry: Buffer): string {
   );
 }
 
-/** UEFI specification, chapter 5. */
+/** Reads the MBR or GPT partitions (UEFI specification, chapter 5). */
 async function partitionsOf({ read }: Content): Promise<Partition[]> {
   const mbr = await read(0, SECTOR);
   const gpt = await read(SECTOR, SECTOR);
@@ -56,14 +56,14 @@ async function partitionsOf({ read }: Content): Promise<Partition[]> {
     .map((entry) => ({ type: guidOf(entry), start: offset(entry, 32), end: offset(entry, 40) + SECTOR }));
 }
 
-/** The least size of the whole image, in bytes. 0 when it has no table that says so. */
+/** Returns the minimum size in bytes that the image's tables imply. 0 when it has no such table. */
 export async function claimedBytes(content: Content, type: 'disk' | 'iso'): Promise<number> {
   if (type === 'disk') return Math.max(0, ...(await partitionsOf(content)).map(({ end }) => end));
   const volume = await content.read(ISO_START, ISO_BLOCK);
   return hasMagic(volume, '\x01CD001') ? volume.readUInt32LE(80) * volume.readUInt16LE(128) : 0;
 }
 
-/** Undefined when the image shows no architecture, or several. */
+/** Detects the architecture of an image. Returns undefined when it shows none, or several. */
 export async function systemOf(content: Content, type: 'disk' | 'iso'): Promise<ImageSystem | undefined> {
   const partitions = await partitionsOf(content);
   const signs = partitions.map((one) => one.type);
@@ -71,6 +71,6 @@ export async function systemOf(content: Content, type: 'disk' | 'iso'): Promise<
     signs.push(...(await bootFilesOfFat(content, start)));
   }
   if (type === 'iso') signs.push(...(await bootFilesOfIso(content)));
-  const [system, other] = new Set(signs.flatMap((sign) => SIGNS.get(sign) ?? []));
+  const [system, other] = new Set(signs.flatMap((sign) => SYSTEM_HINTS.get(sign) ?? []));
   return other === undefined ? system : undefined;
 }

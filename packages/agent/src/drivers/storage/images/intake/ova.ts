@@ -38,7 +38,7 @@ async function readExtension(read: Content['read'], entry: TarEntry, offset: num
   return extension;
 }
 
-/** Where the only disk is. Throws for an archive with links, or with another number of disks. */
+/** Returns the byte range of the archive's only disk. Throws if the archive has links, no disk, or several. */
 export async function diskOfOva({ read, size }: Content): Promise<ByteRange> {
   const disks: ByteRange[] = [];
   let extension: TarExtension = {};

@@ -11,7 +11,7 @@ import { type Bounds, PASS_MS } from './unpack.ts';
 
 /** Longest time to read the tables of an image, in ms. */
 const TABLES_MS = 30 * 60_000;
-/** Exit codes of `qemu-img check`: no fault, only unused clusters, a format without checks. */
+/** The acceptable exit codes of `qemu-img check`: no fault, only unused clusters, a format without checks. */
 const SOUND = [0, 3, 63];
 const FULL = /: (?:No space left on device|Disk quota exceeded)$/m;
 /** Time in ms between two syncs of the result. */
@@ -28,7 +28,7 @@ function outputOf(result: RunResult): string {
 /** Sums up the output of `qemu-img map`, which has a line for each of perhaps millions of extents. */
 class Extents {
   dataBytes = 0;
-  /** The offset in the file behind the last data. */
+  /** The offset in the file at which the last data ends. */
   end = 0;
   #rest = '';
 
@@ -58,7 +58,8 @@ export async function convertToRaw(format: DiskFormat, from: string, to: string,
   if (info['backing-filename'] !== undefined) throw namesOtherFile('a backing file');
   if (bytes > bounds.limitBytes) throw tooLarge(bounds.limitBytes, bytes);
 
-  // `convert` reads zeros behind the end of a file, and succeeds. `check` finds lost tables, and `map` finds lost data.
+  // `convert` reads zeros past the end of a truncated file, and succeeds. `check` finds lost tables, and `map` finds
+  // lost data.
   const checked = await run('check', [INPUT]);
   if (!SOUND.includes(checked.code ?? -1)) {
     throw refused(
@@ -79,7 +80,8 @@ export async function convertToRaw(format: DiskFormat, from: string, to: string,
   const failed = new AbortController();
   const signal = AbortSignal.any([bounds.signal, failed.signal]);
   let isRunning = true;
-  // qemu-img never syncs, and gigabytes in the cache would hold up all other syncs on the disk. Guests take room meanwhile.
+  // qemu-img never syncs, and gigabytes in the cache would hold up all other syncs on the disk. Also recheck the free
+  // space, which guests use meanwhile.
   const watch = async (): Promise<void> => {
     for (await sleep(SYNC_MS); isRunning; await sleep(SYNC_MS)) {
       await file.datasync();

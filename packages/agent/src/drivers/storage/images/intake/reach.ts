@@ -1,6 +1,7 @@
 /**
- * Where redirects may lead. Somebody with rights has chosen the first server of a download. A stranger may choose the next,
- * and must not get at what only the host can reach.
+ * Restricts the addresses to which the redirects of a download may lead, against server-side request forgery. An
+ * authorised user has chosen the first server. A stranger may choose the next, and must not get at what only the host
+ * can reach.
  */
 import { lookup } from 'node:dns/promises';
 import { BlockList, isIP, type LookupFunction } from 'node:net';
@@ -8,7 +9,10 @@ import { DriverFailure } from '../../../../base/failure.ts';
 
 const familyOf = (address: string) => (isIP(address) === 6 ? 'ipv6' : 'ipv4');
 
-/** From the outside in. All other addresses are public. A list also finds the IPv4 addresses that are mapped to IPv6. */
+/**
+ * The kinds of non-public address, from the farthest to the nearest. A `BlockList` also matches the IPv4 addresses that
+ * are mapped to IPv6.
+ */
 const ZONES = Object.entries({
   private: ['10.0.0.0/8', '100.64.0.0/10', '172.16.0.0/12', '192.168.0.0/16', '198.18.0.0/15', 'fc00::/7', 'fec0::/10'],
   'link-local': ['169.254.0.0/16', 'fe80::/10'],
@@ -36,7 +40,9 @@ export class Reach {
     this.#first = first;
   }
 
-  /** Those addresses of a server that may be used. Throws if there are none. Call it for the first server too. */
+  /**
+   * Returns those addresses of a server that may be used. Throws if there are none. Call it for the first server too.
+   */
   admit<Found extends { readonly address: string }>(url: URL, found: Found[]): Found[] {
     const outermost = Math.min(...found.map(zoneOf));
     if (url.origin === this.#first.origin) {

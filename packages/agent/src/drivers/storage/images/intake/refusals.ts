@@ -1,30 +1,30 @@
-/** The failures that several steps of an image's intake share. */
+/** The failures that are shared by the steps that download, unpack and convert an image. */
 import { sizeText } from '@n3x/core/model/quantity';
 import { CANCELLED } from '@n3x/core/ports/driver';
 import { DriverFailure } from '../../../../base/failure.ts';
 import { isFull } from '../../../../base/files.ts';
 
-/** Words from an image, a server or a program, made short and harmless for a terminal. */
+/** Makes untrusted text from an image, a server or a program short and safe for a terminal. */
 export function printable(text: string): string {
   return text.replace(/[^ -~]/g, '?').slice(0, 200);
 }
 
-/** The content is at fault, so another attempt would fail too. */
+/** The failure for an unusable image. It is not retriable, because the content is at fault. */
 export function refused(text: string): DriverFailure {
   return new DriverFailure('ImageRefused', text, false);
 }
 
-/** `sign` says how it shows. */
+/** The failure for a truncated or damaged image. `sign` describes the symptom. */
 export function damaged(sign: string): DriverFailure {
   return refused(`the image is cut off or damaged (${sign}): download or export it again`);
 }
 
-/** `role` says what the other file is to the image. */
+/** The failure for an image that refers to another file. `role` says what that file is, such as a backing file. */
 export function namesOtherFile(role: string): DriverFailure {
   return refused(`the image refers to another file (${role}): merge them with qemu-img convert, and add the result`);
 }
 
-/** `bytes` is the size, if all of it is known. */
+/** The failure for an image above the size limit. `bytes` is its full size, if that is known. */
 export function tooLarge(limitBytes: number, bytes?: number): DriverFailure {
   const size = bytes === undefined ? '' : ` ${sizeText(bytes)}, which is`;
   const text = `the image has${size} more than the limit of ${sizeText(limitBytes)}: use a smaller image`;
@@ -36,7 +36,7 @@ export function diskFull(): DriverFailure {
   return new DriverFailure('DiskFull', "the host's disk is too full for the image: free some space", true);
 }
 
-/** Any error as a failure. After `signal`, every error is only its consequence. */
+/** Converts any error to a `DriverFailure`. Once `signal` has aborted, every error counts as a cancellation. */
 export function asFailure(error: unknown, signal: AbortSignal): DriverFailure {
   if (signal.aborted) return new DriverFailure(CANCELLED, 'the work on the image was cancelled', true, error);
   if (error instanceof DriverFailure) return error;

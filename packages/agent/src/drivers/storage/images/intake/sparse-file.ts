@@ -1,6 +1,6 @@
 /** Writes a download, an upload or an unpacked file from front to back, with little memory. Zeros become holes. */
 import type { FileHandle } from '../../../../base/disk.ts';
-import { passed } from '../../copy/chunk-memory.ts';
+import { countTransferred } from '../../copy/chunk-memory.ts';
 import { isZero } from '../../copy/copy-frames.ts';
 import { cut, endOf, span, union } from '../../copy/ranges.ts';
 
@@ -20,7 +20,7 @@ export interface SparseOptions {
   readonly onDurable?: (bytes: number) => Promise<void>;
 }
 
-/** The end of an open file. It takes one call at a time. After a failure, every write fails. */
+/** Appends to an open file. Calls must not overlap. After a failure, every write fails. */
 export class SparseFile {
   readonly #file: FileHandle;
   readonly #options: SparseOptions;
@@ -29,7 +29,10 @@ export class SparseFile {
   #offset: number;
   #filled = 0;
   #unsynced = 0;
-  /** The kernel reports a lost write only once, so a later sync would prove nothing. */
+  /**
+   * Chains all writes, so that a failure also fails the later ones. The kernel reports a lost write only once, so a
+   * later sync would prove nothing.
+   */
   #written = Promise.resolve();
 
   constructor(file: FileHandle, options: SparseOptions = {}) {
@@ -50,7 +53,7 @@ export class SparseFile {
       this.#filled += copied;
       if (this.#filled === BUFFER_BYTES) await this.#flush(SYNC_BYTES);
     }
-    passed(chunk.length);
+    countTransferred(chunk.length);
   }
 
   /** Writes the rest, and makes the file durable. */

@@ -2,7 +2,7 @@
 import { basename } from 'node:path';
 import querystring from 'node:querystring';
 import { decodeLoosely } from '@n3x/core/base/text-file';
-import { bodyOf, downloadFailed, get, type Patience, wrongStatus } from './http-get.ts';
+import { bodyOf, downloadFailed, get, type RequestLimits, wrongStatus } from './http-get.ts';
 import { printable } from './refusals.ts';
 
 const LIST_BYTES_MAX = 2 ** 20;
@@ -27,7 +27,7 @@ export function findSum(list: string, path: string): Sum | undefined {
 }
 
 /** Fetches a list, and finds the checksum of `file` in it. */
-export async function fetchSum(list: URL, file: URL, patience: Patience): Promise<Sum> {
+export async function fetchSum(list: URL, file: URL, patience: RequestLimits): Promise<Sum> {
   const answer = await get(list, {}, patience);
   const wrong = (what: string) =>
     downloadFailed(`the list of checksums on ${list.host} ${what}: add the image by URL and SHA-256`, false);

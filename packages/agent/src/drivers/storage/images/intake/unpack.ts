@@ -1,4 +1,4 @@
-/** Unpacks into sparse files, within a limit of size and the room on the disk. */
+/** Decompresses into sparse files, within a size limit and the free space on the disk. */
 import { Writable } from 'node:stream';
 import { finished, pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
@@ -13,11 +13,11 @@ import { SparseFile } from './sparse-file.ts';
 
 /** Longest time for one pass over an image, in ms. */
 export const PASS_MS = 12 * 3_600_000;
-/** The unpacked size is unknown, so room is asked for in steps. */
-const ROOM_STEP_BYTES = 16 * 2 ** 20;
+/** The unpacked size is unknown, so the free space is checked in steps of this size. */
+const SPACE_STEP_BYTES = 16 * 2 ** 20;
 const PROGRAMS = { xz: ['xz'], zst: ['zstd', '--memory=512MB'], bz2: ['bzip2'] } as const;
 
-/** What bounds the work on an image. */
+/** The limits for the work on an image. */
 export interface Bounds {
   /** Rejects unless this many more bytes fit on the disk. It is called before they are written. Holes do not count. */
   readonly checkRoom: (bytes: number) => Promise<void>;
@@ -30,13 +30,13 @@ type Append = (chunk: Buffer) => Promise<void>;
 
 async function writeSparse(path: string, bounds: Bounds, fill: (append: Append) => Promise<void>): Promise<void> {
   await using file = await open(path, 'wx', 0o600);
-  let room = 0;
+  let checkedBytes = 0;
   const admit = async (bytes: number): Promise<void> => {
-    if (room < bytes) {
-      await bounds.checkRoom(ROOM_STEP_BYTES);
-      room = ROOM_STEP_BYTES;
+    if (checkedBytes < bytes) {
+      await bounds.checkRoom(SPACE_STEP_BYTES);
+      checkedBytes = SPACE_STEP_BYTES;
     }
-    room -= bytes;
+    checkedBytes -= bytes;
   };
   const sparse = new SparseFile(file, { admit });
   await fill(async (chunk) => {
@@ -57,11 +57,15 @@ export function copySparse(from: string, to: string, bounds: Bounds, range?: Byt
   );
 }
 
-/** On NixOS, gzip is a shell script, which the sandbox cannot run. Node's zlib works in other threads. */
+/**
+ * Decompresses with Node's zlib, which works in other threads. On NixOS, gzip is a shell script, which the sandbox
+ * cannot run.
+ */
 function gunzip(from: string, append: Append, signal: AbortSignal): Promise<void> {
   return withContent(from, async ({ file, size }) => {
     const unpacked = createGunzip({ chunkSize: 256 * 1024 });
-    // Its errors also end the loop below. And zlib stops before a signature at the end of a file, which is no error.
+    // Errors of the pipeline are ignored here, because they also end the loop below. zlib also stops early if a
+    // signature trails the data, and that is not an error.
     const fed = pipeline(chunksOf(file, { offset: 0, length: size }, signal), unpacked).catch(() => undefined);
     try {
       for await (const chunk of unpacked) await append(chunk);
@@ -76,7 +80,7 @@ function gunzip(from: string, append: Append, signal: AbortSignal): Promise<void
 async function runUnpacker(packing: keyof typeof PROGRAMS, reads: string, append: Append, outer: AbortSignal) {
   const failed = new AbortController();
   const signal = AbortSignal.any([outer, failed.signal]);
-  // After a failure it drops the rest, because a program counts as running until its output is read.
+  // After a failure, it discards the remaining output, because a program counts as running until its output is read.
   const output = new Writable({
     write(chunk: Buffer, _encoding, done) {
       if (signal.aborted) return done();

@@ -1,6 +1,7 @@
 /**
- * The file in a snapshot's directory that lists its data. A store finds the data only by going through the whole device.
- * With the map of a base, the changes are enough. A map that is missing or damaged costs only that time.
+ * Reads and writes a snapshot's data map: a file in its directory that lists the byte ranges with data. Without a map,
+ * a store has to scan the whole device. The map of a base snapshot plus the changes since then give a new map without a
+ * scan. A missing or damaged map only costs the time of a scan.
  */
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -14,7 +15,10 @@ import { coarsen } from './range-list.ts';
 
 /** Name of the map in its directory. */
 export const MAP_FILE = 'data-map.json.gz';
-/** Each replica writes a map. Beyond this many ranges, its shortest holes count as data. */
+/**
+ * Maximum number of ranges in a map, which keeps it small, since each replica writes one. Beyond it, the shortest holes
+ * count as data.
+ */
 export const MAP_RANGES_MAX = 250_000;
 
 const mapSchema = z.object({
@@ -26,7 +30,7 @@ const mapSchema = z.object({
 
 /** The ranges of the snapshot `device` that may hold data. Undefined unless the directory has a sound map of it. */
 export async function readMap(directory: string, device: string): Promise<ByteRange[] | undefined> {
-  const packed = await readFile(join(directory, MAP_FILE)).catch(unlessOfDisk);
+  const packed = await readFile(join(directory, MAP_FILE)).catch(ignoreDiskError);
   // The checksum of gzip finds damage.
   const map = await (packed && parse(packed).catch(() => undefined));
   if (map?.device !== device) return undefined;
@@ -39,7 +43,7 @@ export async function readMap(directory: string, device: string): Promise<ByteRa
   return ranges;
 }
 
-/** Stores the map of a snapshot, unless the disk refuses. Nobody may write to `device` ever again. */
+/** Stores the map of a snapshot, and ignores errors of the disk. Nobody may write to `device` ever again. */
 export async function writeMap(directory: string, device: string, ranges: readonly ByteRange[]): Promise<void> {
   const runs: number[] = [];
   let end = 0;
@@ -51,7 +55,7 @@ export async function writeMap(directory: string, device: string, ranges: readon
   await replaceFile(join(directory, MAP_FILE), 0o644, async (file) => {
     await file.writeFile(packed);
     await file.sync();
-  }).catch(unlessOfDisk);
+  }).catch(ignoreDiskError);
 }
 
 async function parse(packed: Buffer): Promise<z.infer<typeof mapSchema>> {
@@ -59,7 +63,10 @@ async function parse(packed: Buffer): Promise<z.infer<typeof mapSchema>> {
   return mapSchema.parse(JSON.parse(text.toString()));
 }
 
-/** A volume must be able to leave a disk that is full or failing. The polls of its pool report that. */
-function unlessOfDisk(error: unknown): undefined {
+/**
+ * Swallows system errors and rethrows all others. A volume must be able to move off a full or failing disk, and the
+ * pool's polls report the disk's condition.
+ */
+function ignoreDiskError(error: unknown): undefined {
   if (errorCode(error) === undefined) throw error;
 }

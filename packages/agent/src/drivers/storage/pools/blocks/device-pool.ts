@@ -19,14 +19,17 @@ import { unrecordedDevices } from './unrecorded-devices.ts';
 const MIB = 1_048_576;
 /** The share of a pool that is left to running guests. Their writes fail when the pool is full. */
 const KEPT_FREE = 0.05;
-/** How long, in ms, one list of all devices answers questions about sizes. The host asks for each volume in turn. */
+/** How long, in ms, the cached list of all device sizes is valid. The host asks for each volume in turn. */
 const SIZES_MS = 5_000;
-/** How long, in ms, one state of the store answers the polls. While the pool has volumes, the poll of its room renews it sooner. */
+/**
+ * How long, in ms, polls use the cached state of the store. While the pool has volumes, the poll of its free space
+ * refreshes it sooner.
+ */
 const STATE_MS = 15_000;
 /** How long udev may take to make the link of a device, and how often n3xd looks, in ms. */
 const APPEAR_MS = 120_000;
 const POLL_MS = 20;
-/** Time in ms for which n3xd trusts that every device has a record. */
+/** Time in ms until the next search for devices without a record, after a search has found none. */
 const RECORDED_MS = 600_000;
 
 /** A pool whose images are block devices. */
@@ -94,7 +97,7 @@ export class DevicePool implements PoolDriver {
     return this.#changing(async () => {
       await this.#remove(directory);
       await this.#admit(bytes);
-      const name = await this.#reserve(directory);
+      const name = await this.#reserveName(directory);
       await this.#store.create(name, bytes);
       await this.#ready(directory, name);
     });
@@ -102,12 +105,12 @@ export class DevicePool implements PoolDriver {
 
   snapshot(pairs: readonly ImagePair[]): Promise<void> {
     return this.#changing(async () => {
-      // What an earlier attempt has left is of another moment.
+      // Images left by an earlier attempt are from a different point in time.
       for (const { to } of pairs) await this.#remove(to);
       await this.#admit();
       const devices = [];
       for (const { from, to } of pairs) {
-        devices.push({ from: await this.#flushed(from), to: await this.#reserve(to), directory: to });
+        devices.push({ from: await this.#flushed(from), to: await this.#reserveName(to), directory: to });
       }
       await this.#store.snapshot(devices);
       for (const { directory, to } of devices) await this.#link(directory, to);
@@ -122,7 +125,7 @@ export class DevicePool implements PoolDriver {
     return this.#changing(async () => {
       await this.#remove(to);
       await this.#admit();
-      const pair = { from: await this.#flushed(from), to: await this.#reserve(to) };
+      const pair = { from: await this.#flushed(from), to: await this.#reserveName(to) };
       await this.#store.clone(pair);
       await this.#ready(to, pair.to);
     });
@@ -134,9 +137,9 @@ export class DevicePool implements PoolDriver {
 
   open(directory: string): Promise<string> {
     return this.#changing(async () => {
-      const name = await this.#required(directory);
+      const name = await this.#requireName(directory);
       if (!(await this.#isActive(name))) {
-        // Without its key, no device would ever appear.
+        // Rejects if the store's encryption key is not loaded. The device would never appear then.
         await this.#state();
         await this.#store.activate(name);
       }
@@ -148,7 +151,7 @@ export class DevicePool implements PoolDriver {
   async size(directory: string): Promise<DeviceSize | undefined> {
     const name = await this.#nameIn(directory);
     if (name === undefined) return undefined;
-    // ZFS also lists volumes whose key is not loaded.
+    // Rejects if the encryption key is not loaded. ZFS would list the volumes even then.
     await this.#recentState();
     const known = this.#sizes !== undefined && performance.now() < this.#sizes.until ? this.#sizes.all : undefined;
     // Only a new list proves that a device does not exist.
@@ -157,7 +160,7 @@ export class DevicePool implements PoolDriver {
 
   grow(directory: string, bytes: number): Promise<void> {
     return this.#changing(async () => {
-      const name = await this.#required(directory);
+      const name = await this.#requireName(directory);
       if ((await this.#measure(name)).bytes >= bytes) return;
       await this.#admit(bytes);
       await this.#store.grow(name, bytes);
@@ -175,7 +178,8 @@ export class DevicePool implements PoolDriver {
     if (mapped !== undefined) return mapped;
     const isSealed = await this.#store.isSealed(name);
     const found = await this.#store.data(name, signal).catch((error: unknown) => {
-      // ZFS needs a snapshot to tell. A volume must be able to leave a pool that has no room for one.
+      // ZFS needs a snapshot to list the data. If the pool is too full for one, the whole device counts as data, so
+      // that the volume can still move away.
       if (!(error instanceof DriverFailure && error.reason === 'DiskFull')) throw error;
     });
     if (found === undefined) return [{ offset: 0, length: bytes }];
@@ -195,7 +199,8 @@ export class DevicePool implements PoolDriver {
     const written = joinRanges(found.written, bytes);
     const holes = joinRanges(found.holes, bytes);
     const baseHoles = joinRanges(found.baseHoles, bytes);
-    // Callers check each byte that is named. Where a map is missing, making it is less work than checking vast holes.
+    // Callers check every byte of the result, including holes that may be unchanged. If those holes are larger than the
+    // device's data, it is cheaper to build a missing map.
     const mapOf = (image: string, device: string, doubtful: readonly ByteRange[]) =>
       doubtful.reduce((sum, { length }) => sum + length, 0) > usedBytes
         ? this.data(image, signal)
@@ -208,11 +213,16 @@ export class DevicePool implements PoolDriver {
     return unite(written, intersect(holes, before ?? holes), intersect(baseHoles, now ?? baseHoles));
   }
 
+  /**
+   * Reads and caches the state of the store. Rejects if the pool's directory lies below the store's mount point while
+   * that is not mounted.
+   */
   #state(): Promise<StoreState> {
     const state = this.#store.state().then(async (found) => {
       const { unmounted } = found;
       const isBelow = unmounted !== undefined && join(this.#path, '/').startsWith(join(unmounted.path, '/'));
-      // With a mark, the pool has always been on the file system underneath, and a mount would hide it.
+      // If the pool's mark file is there, the pool has always been on the underlying file system, and a mount would
+      // hide it.
       if (isBelow && !(await exists(join(this.#path, MARK_FILE)))) throw unmounted.failure;
       return found;
     });
@@ -243,7 +253,8 @@ export class DevicePool implements PoolDriver {
     }
   }
 
-  async #reserve(directory: string): Promise<string> {
+  /** Picks a new device name, and records it in the directory before the device is created. */
+  async #reserveName(directory: string): Promise<string> {
     const { backend, place } = this.#store;
     const name = newDeviceName();
     await writeRecord(directory, { backend, place, name });
@@ -270,15 +281,15 @@ export class DevicePool implements PoolDriver {
     throw new DriverFailure('PoolMissing', message, true);
   }
 
-  async #required(directory: string): Promise<string> {
+  async #requireName(directory: string): Promise<string> {
     const name = await this.#nameIn(directory);
     if (name === undefined) throw new DriverFailure('VolumeMissing', `${directory} has no image`, true);
     return name;
   }
 
-  /** The device of a directory, once it has all writes that were in the kernel's cache. */
+  /** Flushes the kernel's cached writes to the directory's device, and returns the device's name. */
   async #flushed(directory: string): Promise<string> {
-    const name = await this.#required(directory);
+    const name = await this.#requireName(directory);
     await using device = await unlessMissing(open(this.#store.path(name), 'r'));
     await device?.sync().catch(async (error: unknown) => {
       // ZFS refuses to flush a read-only device, which has no writes anyway.
@@ -331,7 +342,10 @@ export class DevicePool implements PoolDriver {
     await syncDirectory(directory);
   }
 
-  /** Runs work after which sizes may be different, and turns the errors of the system into failures. */
+  /**
+   * Runs work that may change device sizes, and then drops the cached sizes. Converts system errors to
+   * `DriverFailure`s.
+   */
   async #changing<T>(work: () => Promise<T>): Promise<T> {
     try {
       return await work();

@@ -1,4 +1,7 @@
-/** The file that names the device of an image's directory. It is durable before the device exists, so no crash leaks one. */
+/**
+ * Reads and writes an image's record: the file in its directory that names its block device. The record is durable
+ * before the device exists, so a crash cannot leak a device.
+ */
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { z } from 'zod';

@@ -1,4 +1,7 @@
-/** What makes and removes the block devices of a pool. It knows them by name, and knows nothing of directories. */
+/**
+ * Defines a store: the backend (LVM or ZFS) that creates and removes the block devices of a pool. It knows devices by
+ * name, and knows nothing of directories.
+ */
 import type { PoolHealth } from '@n3x/core/model/volume/pool';
 import type { DriverFailure } from '../../../../base/failure.ts';
 import type { ByteRange } from '../pool-driver.ts';
@@ -31,23 +34,31 @@ export interface DeviceChanges {
 export interface StoreState {
   readonly sizeBytes: number;
   readonly freeBytes: number;
-  /** The size of every device must be a multiple of this, and how to make it smaller. */
+  /** The size of every device must be a multiple of `bytes`. `wayOut` tells the user how to make this unit smaller. */
   readonly unit?: { readonly bytes: number; readonly wayOut: string };
-  /** Why it must not get more devices, whatever its free space. With the reason `PoolFailed`, it needs a repair. */
+  /**
+   * Why the store must not get more devices, whatever its free space. With the reason `PoolFailed`, it needs a repair.
+   */
   readonly refusal?: DriverFailure;
-  /** The mount point of its own file system while that is not mounted, and the failure of a pool that is below it. */
+  /**
+   * Set while the store's file system is not mounted: its mount point, and the failure to report for a pool below that
+   * path.
+   */
   readonly unmounted?: { readonly path: string; readonly failure: DriverFailure };
 }
 
-/** What makes and removes block devices. `PoolDriver` describes the methods. */
+/** Creates and removes block devices. `PoolDriver` describes the methods. */
 export interface DeviceStore {
   /** Its type, for display. */
   readonly backend: string;
-  /** Its name for the tools that manage it. */
+  /** The name by which LVM or ZFS knows the store: `GROUP/POOL`, or a dataset. */
   readonly place: string;
   /** Assumed time of one snapshot, in ms. */
   readonly snapshotMs: number;
-  /** Rejects with `PoolMissing` when the store is absent or locked. If it is absent, so does every method that would miss a device. */
+  /**
+   * Rejects with `PoolMissing` when the store is absent or locked. While it is absent, other methods reject likewise
+   * instead of reporting a device as missing.
+   */
   state(): Promise<StoreState>;
   /** What is wrong with a store that works. */
   health(): Promise<PoolHealth>;
@@ -66,8 +77,11 @@ export interface DeviceStore {
   grow(name: string, bytes: number): Promise<void>;
   /** Succeeds when the device does not exist. */
   remove(name: string): Promise<void>;
-  /** Goes through the whole device. Undefined when the store cannot tell. Ranges may reach beyond the end of the device. */
+  /**
+   * Returns the ranges that may hold data, by scanning the whole device. Undefined when the store cannot tell. Ranges
+   * may reach beyond the end of the device.
+   */
   data(name: string, signal?: AbortSignal): Promise<readonly ByteRange[] | undefined>;
-  /** Reads no data that has not changed. Otherwise like {@link data}. */
+  /** Returns how the device differs from `base`, without reading unchanged data. Otherwise like {@link data}. */
   changes(base: string, name: string, signal?: AbortSignal): Promise<DeviceChanges | undefined>;
 }

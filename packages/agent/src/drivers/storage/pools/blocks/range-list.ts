@@ -1,4 +1,4 @@
-/** Sets of bytes, as sorted lists of ranges. */
+/** Set operations on lists of byte ranges, and a collector for the ranges that were written or freed on a device. */
 import type { ByteRange } from '../pool-driver.ts';
 
 /** Maximum number of ranges that are collected in one list. */
@@ -12,13 +12,15 @@ export interface Effect {
   readonly freed: readonly ByteRange[];
 }
 
-type Growing = { offset: number; length: number }[];
+type MutableRanges = { offset: number; length: number }[];
 
-/** Collects an effect in any order. When it has too many ranges, the shortest holes and gaps count as written. */
+/**
+ * Collects written and freed ranges in any order. With too many ranges, the shortest holes and gaps count as written.
+ */
 export class EffectList {
   readonly #max: number;
-  #written: Growing = [];
-  #freed: Growing = [];
+  #written: MutableRanges = [];
+  #freed: MutableRanges = [];
 
   constructor(max = RANGES_MAX) {
     this.#max = max;
@@ -41,7 +43,7 @@ export class EffectList {
   }
 }
 
-function append(ranges: Growing, offset: number, length: number): void {
+function append(ranges: MutableRanges, offset: number, length: number): void {
   const last = ranges.at(-1);
   if (last !== undefined && endOf(last) === offset) last.length += length;
   else ranges.push({ offset, length });
@@ -57,7 +59,7 @@ export function coarsen(ranges: readonly ByteRange[], max: number): ByteRange[] 
   );
   const longest = gaps.sort()[excess - 1] ?? 0;
   let ties = excess - gaps.indexOf(longest);
-  const joined: Growing = [];
+  const joined: MutableRanges = [];
   for (const { offset, length } of ranges) {
     const last = joined.at(-1);
     const gap = last === undefined ? Number.POSITIVE_INFINITY : offset - endOf(last);
@@ -70,7 +72,7 @@ export function coarsen(ranges: readonly ByteRange[], max: number): ByteRange[] 
 
 /** The bytes that are in any of the lists. The lists need not be sorted. */
 export function unite(...lists: (readonly ByteRange[])[]): ByteRange[] {
-  const united: Growing = [];
+  const united: MutableRanges = [];
   for (const { offset, length } of lists.flat().sort((one, other) => one.offset - other.offset)) {
     const last = united.at(-1);
     if (last !== undefined && offset <= endOf(last)) last.length = Math.max(last.length, offset + length - last.offset);

@@ -12,10 +12,10 @@ const LINE_MAX = 4096;
 /** Elements that name no block, or only blocks that two volumes share. */
 const OTHER_ELEMENTS = new Set(['device', 'diff', 'same', 'def', 'ref']);
 
-/** A thin pool has one snapshot of its metadata at a time. */
+/** Serialises the reads of each thin pool, because a pool can have only one metadata snapshot at a time. */
 const readers = new KeyedQueue();
 
-/** Takes the XML of thin_dump(8) or thin_delta(8), which has one element on each line. */
+/** Parses the XML of thin_dump(8) or thin_delta(8), which has one element on each line. */
 export class BlockList extends Writable {
   readonly #list = new EffectList();
   #rest = '';
@@ -31,7 +31,10 @@ export class BlockList extends Writable {
     done();
   }
 
-  /** What leads from an empty or the first volume to the last. Undefined unless the whole output was understood. */
+  /**
+   * Returns the changes from an empty volume (thin_dump) or from the first volume (thin_delta) to the last one.
+   * Undefined unless the whole output was understood.
+   */
   effect(): Effect | undefined {
     const hasEnded = this.#hasEnded || this.#rest.trim() === '</superblock>';
     return this.#isUnderstood && this.#hasVolume && hasEnded ? this.#list.effect() : undefined;
@@ -69,12 +72,15 @@ export class ThinMetadata {
     this.#mapped = [group, pool].map((name) => name.replaceAll('-', '--')).join('-');
   }
 
-  /** The bytes of a volume that have blocks count as written. */
+  /** Returns the ranges of a volume that have blocks allocated, as `written`. */
   mapped(id: string, signal?: AbortSignal): Promise<Effect | undefined> {
     return this.#read(['thin_dump', '--metadata-snap', '--dev-id', id], signal);
   }
 
-  /** The bytes in which two volumes have neither the same block nor both none. It walks all mappings of both. */
+  /**
+   * Returns the ranges in which two volumes have different blocks, or only one has a block. It walks all mappings of
+   * both.
+   */
   differing(one: string, other: string, signal?: AbortSignal): Promise<Effect | undefined> {
     return this.#read(['thin_delta', '--metadata-snap', '--snap1', one, '--snap2', other], signal);
   }
@@ -103,7 +109,7 @@ export class ThinMetadata {
       await this.#send('reserve_metadata_snap');
     } catch (error) {
       if (!(error instanceof DriverFailure && error.message.includes('busy'))) throw error;
-      // A crash has left it, and it does not know the newer writes.
+      // A crash has left a metadata snapshot behind. It lacks the newer writes, so replace it.
       await this.#send('release_metadata_snap');
       await this.#send('reserve_metadata_snap');
     }

@@ -11,7 +11,10 @@ const METADATA_PERCENT_SHORT = 80;
 const UNMIRRORED = /^(?:linear|striped|raid0)/;
 /** The hidden volumes of a thin pool: its data, also below a cache or a write cache, and its metadata. */
 const PARTS = ['tdata', 'tdata_corig', 'tdata_wcorig', 'tmeta'];
-/** Begins the tag with the bytes that a snapshot takes. LVM knows them only while a volume is active. */
+/**
+ * Prefix of the LVM tag that records how many bytes a snapshot uses. LVM reports the usage only while a volume is
+ * active.
+ */
 export const USED_TAG = 'n3x_used=';
 
 const rowSchema = z.object({
@@ -117,7 +120,10 @@ function metadataText({ row, place }: PoolRows): string {
   return `${full}: enlarge it with lvextend --poolmetadatasize +256M ${place}`;
 }
 
-/** In the ninth letter of a RAID, `r` means that a disk has had an error, and `m` that a scrub has found a difference. */
+/**
+ * Describes why the pool is degraded, if it is. In the ninth letter of a RAID's `lv_attr`, `r` means that a disk has
+ * had an error, and `m` that a scrub has found a difference.
+ */
 function degradationOf(pool: PoolRows): string | undefined {
   const { row, parts, group } = pool;
   const missing = missingDiskText(pool);
@@ -136,7 +142,10 @@ function degradationOf(pool: PoolRows): string | undefined {
   );
 }
 
-/** The letters of `lv_attr` are in lvs(8): the fifth is the state, the eighth means zeroing, the ninth is the health. */
+/**
+ * Returns why the pool must not get more volumes, if there is a reason. The letters of `lv_attr` are in lvs(8): the
+ * fifth is the state, the eighth means zeroing, the ninth is the health.
+ */
 function refusalOf(pool: PoolRows): DriverFailure | undefined {
   const { row, parts, place } = pool;
   const { lv_attr, metadata_percent } = row;

@@ -29,7 +29,7 @@ export class ThinStore implements DeviceStore {
   readonly #pool: string;
   readonly #exec: Exec;
   readonly #metadata: ThinMetadata;
-  /** From the last report. One comes before each change. */
+  /** The disks of the volume group, from the last report. A report is read before each change. */
   #disks: readonly string[] = [];
 
   /** `place` is `GROUP/POOL`. */
@@ -57,7 +57,7 @@ export class ThinStore implements DeviceStore {
   }
 
   path(name: string): string {
-    return `/dev/${this.#full(name)}`;
+    return `/dev/${this.#fullName(name)}`;
   }
 
   async sizes(): Promise<ReadonlyMap<string, DeviceSize>> {
@@ -73,18 +73,18 @@ export class ThinStore implements DeviceStore {
     const report = await this.#measuredReport();
     for (const { from, to } of pairs) {
       const sealed = sealedOptions(this.#volume(report, from));
-      await this.#lvm('lvcreate', '--name', to, ...sealed, '--snapshot', this.#full(from));
+      await this.#lvm('lvcreate', '--name', to, ...sealed, '--snapshot', this.#fullName(from));
     }
   }
 
   clone({ from, to }: DevicePair): Promise<void> {
     const writable = ['--permission', 'rw', ...NOT_AT_BOOT];
-    return this.#lvm('lvcreate', '--name', to, ...writable, '--snapshot', this.#full(from));
+    return this.#lvm('lvcreate', '--name', to, ...writable, '--snapshot', this.#fullName(from));
   }
 
   async seal(name: string): Promise<void> {
     const volume = this.#volume(await this.#report(), name);
-    if (volume.isWritable) await this.#lvm('lvchange', ...sealedOptions(volume), this.#full(name));
+    if (volume.isWritable) await this.#lvm('lvchange', ...sealedOptions(volume), this.#fullName(name));
   }
 
   async isSealed(name: string): Promise<boolean> {
@@ -96,18 +96,21 @@ export class ThinStore implements DeviceStore {
     await this.#activate([name]);
   }
 
-  /** The pool must be active. If it has lost a disk, LVM would refuse its volumes, although they need no disk of their own. */
+  /**
+   * Activates volumes of a pool that is already active. It uses partial mode, because LVM would otherwise refuse them
+   * once the pool has lost a disk, although they need no disk of their own.
+   */
   #activate(names: readonly string[]): Promise<void> {
     const options = ['--activate', 'y', '--ignoreactivationskip', '--activationmode', 'partial'];
-    return this.#lvm('lvchange', ...options, ...names.map((name) => this.#full(name)));
+    return this.#lvm('lvchange', ...options, ...names.map((name) => this.#fullName(name)));
   }
 
   grow(name: string, bytes: number): Promise<void> {
-    return this.#lvm('lvextend', '--size', `${bytes}b`, this.#full(name));
+    return this.#lvm('lvextend', '--size', `${bytes}b`, this.#fullName(name));
   }
 
   async remove(name: string): Promise<void> {
-    if ((await this.#report()).volumes.has(name)) await this.#lvm('lvremove', '--yes', this.#full(name));
+    if ((await this.#report()).volumes.has(name)) await this.#lvm('lvremove', '--yes', this.#fullName(name));
   }
 
   async data(name: string, signal?: AbortSignal): Promise<readonly ByteRange[] | undefined> {
@@ -121,28 +124,34 @@ export class ThinStore implements DeviceStore {
     return effect && { written: effect.written, holes: effect.freed, baseHoles: [] };
   }
 
-  /** The words are from `activate_lv` and `_pool_callback` of LVM. It has one exit code for all failures. */
+  /**
+   * Activates the thin pool, and explains known failures. LVM has one exit code for all of them, so this matches the
+   * messages of its `activate_lv` and `_pool_callback`.
+   */
   async #activatePool(): Promise<void> {
     const { place } = this;
     await this.#lvm('lvchange', '--activate', 'y', place).catch((error: unknown) => {
-      const said = error instanceof DriverFailure ? error.message : '';
+      const failureText = error instanceof DriverFailure ? error.message : '';
       // A check of the metadata that was cut short leaves the parts active. So does a repair, which n3x must not disturb.
-      if (said.includes('is prohibited while')) {
+      if (failureText.includes('is prohibited while')) {
         const wayOut = `unless LVM is checking or repairing it, run lvchange --activate n ${place}_tmeta ${place}_tdata`;
         throw new DriverFailure('PoolMissing', `only a part of the thin pool ${place} is active: ${wayOut}`, true);
       }
       // The disk may only be late. Its RAID would have to be copied again if n3x went on without it.
-      if (said.includes('activation of partial LV')) {
+      if (failureText.includes('activation of partial LV')) {
         const wayOut = `reconnect it. If a RAID has all data without it, run lvchange --activate y --activationmode partial ${place}`;
         throw new DriverFailure('PoolMissing', `a disk of the thin pool ${place} is missing: ${wayOut}`, true);
       }
-      if (!said.includes('Manual repair required')) throw error;
+      if (!failureText.includes('Manual repair required')) throw error;
       const message = `the thin pool ${place} is damaged (its check has failed): repair it as lvmthin(7) describes`;
       throw new DriverFailure('PoolFailed', message, true);
     });
   }
 
-  /** LVM knows the usage only of active volumes. One that it does not activate counts as empty, and fails when it is opened. */
+  /**
+   * Returns a report after activating the idle writable volumes, since LVM knows the usage only of active ones. A
+   * volume that LVM does not activate counts as empty, and fails when it is opened.
+   */
   async #measuredReport(): Promise<ThinReport> {
     const report = await this.#report();
     const idle = [...report.volumes]
@@ -155,6 +164,7 @@ export class ThinStore implements DeviceStore {
     return await this.#report();
   }
 
+  /** Returns a report, and activates the pool if the report shows it as inactive. */
   async #activeReport(): Promise<ThinReport> {
     const report = await this.#report();
     if (report.state === undefined) await this.state();
@@ -178,11 +188,14 @@ export class ThinStore implements DeviceStore {
     return volume;
   }
 
-  #full(name: string): string {
+  #fullName(name: string): string {
     return `${this.#group}/${name}`;
   }
 
-  /** LVM writes its records past the page cache, but leaves them in the cache of the disks. A power cut would undo the change. */
+  /**
+   * Runs an LVM command, and then flushes the disks unless it was an activation. LVM's metadata bypasses the page cache
+   * but stays in the disks' caches, so a power cut would undo the change.
+   */
   async #lvm(command: string, ...options: string[]): Promise<void> {
     await runTool(this.#exec, ['lvm', command, ...NO_ARCHIVE, ...options]);
     const disks = this.#disks;
@@ -194,7 +207,10 @@ export class ThinStore implements DeviceStore {
   }
 }
 
-/** A snapshot is read-only, and stays inactive until somebody opens it. */
+/**
+ * Returns the LVM options that make a volume a snapshot: read-only, inactive until somebody opens it, and tagged with
+ * its usage.
+ */
 function sealedOptions({ usedBytes }: ThinVolume): string[] {
   return ['--permission', 'r', '--setactivationskip', 'y', '--addtag', `${USED_TAG}${usedBytes}`];
 }

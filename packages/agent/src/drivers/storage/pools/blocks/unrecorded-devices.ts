@@ -1,4 +1,4 @@
-/** Finds the devices with a name of n3x that no directory of their pool has a record of. */
+/** Finds devices that are named like those of n3x, but that no record in their pool's directory refers to. */
 import { join } from 'node:path';
 import { firstFew } from '@n3x/core/base/first-few';
 import { roughSizeMib } from '@n3x/core/model/quantity';
@@ -22,7 +22,10 @@ async function recordedBelow(directory: string, depth = 0): Promise<string[]> {
   return names;
 }
 
-/** Names those devices; undefined when there are none. Rejects when a record cannot be read. */
+/**
+ * Returns a message that names the unrecorded devices, or undefined when there are none. Rejects when a record cannot
+ * be read.
+ */
 export async function unrecordedDevices(store: DeviceStore, path: string): Promise<string | undefined> {
   let names = [...(await store.sizes()).keys()].filter((name) => DEVICE_NAME.test(name));
   // A walk can miss a directory that is renamed meanwhile.
@@ -31,7 +34,8 @@ export async function unrecordedDevices(store: DeviceStore, path: string): Promi
     names = names.filter((name) => !recorded.has(name));
   }
   if (names.length === 0) return undefined;
-  // A device is removed before its record.
+  // List the devices again. A device is removed before its record, so one that was removed meanwhile would look
+  // unrecorded.
   const left = [...(await store.sizes())].filter(([name]) => names.includes(name));
   if (left.length === 0) return undefined;
   const size = roughSizeMib(Math.ceil(left.reduce((sum, [, { usedBytes }]) => sum + usedBytes, 0) / MIB));

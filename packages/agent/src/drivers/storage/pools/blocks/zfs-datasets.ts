@@ -64,14 +64,17 @@ export function sizesOf(all: readonly Dataset[]): Map<string, DeviceSize> {
   return sizes;
 }
 
-/** What has the data of a device: its snapshot, or else its volume. */
+/** Returns the dataset with a device's data: its snapshot, or else its volume. Undefined if the device is removed. */
 export function findDevice(all: readonly Dataset[], name: string): Dataset | undefined {
   const named = all.filter((one) => one.name === name);
   if (named.some(({ isRemoved }) => isRemoved)) return undefined;
   return named.find(({ isSnapshot }) => isSnapshot) ?? named[0];
 }
 
-/** The removed snapshots that no volume of n3x descends from. A hold or a clone of somebody else keeps them. */
+/**
+ * Returns the removed snapshots that no volume of n3x descends from. They still exist because of a ZFS hold or a clone
+ * that n3x did not make.
+ */
 export function keptSnapshots(all: readonly Dataset[]): Dataset[] {
   const origins = new Set(all.map(({ origin }) => origin));
   return all.filter(({ isSnapshot, isRemoved, path }) => isSnapshot && isRemoved && !origins.has(path));
@@ -91,20 +94,24 @@ export function lineage(all: readonly Dataset[], path: string): Dataset[] {
   return line;
 }
 
-/** One step towards the end of a removed volume. `view` gives a snapshot its own volume, which can inherit then. */
+/**
+ * One step towards destroying a removed volume. `view` clones a snapshot into a read-only volume, which can then be
+ * promoted. `drop` destroys a snapshot once it has no clones.
+ */
 export interface Step {
   readonly action: 'destroy' | 'promote' | 'view' | 'drop';
   readonly dataset: Dataset;
 }
 
-/** The next step for a removed volume. Undefined when a hold or a clone of somebody else keeps it. */
+/** Returns the next step for a removed volume. Undefined when a ZFS hold or a foreign clone keeps the volume alive. */
 export function nextStep(all: readonly Dataset[], volume: Dataset): Step | undefined {
   const newest = all.findLast((one) => one.isSnapshot && one.volume === volume.path);
   if (newest === undefined) return { action: 'destroy', dataset: volume };
   const clones = all.filter(({ origin }) => origin === newest.path);
-  const heir = clones.find(({ isRemoved }) => !isRemoved);
-  if (heir !== undefined) return { action: 'promote', dataset: heir };
-  // Removed clones go first. They must not inherit, or two volumes would hand the same snapshots back and forth.
+  const liveClone = clones.find(({ isRemoved }) => !isRemoved);
+  if (liveClone !== undefined) return { action: 'promote', dataset: liveClone };
+  // Removed clones are destroyed first. They must not be promoted, or two volumes would hand the same snapshots back
+  // and forth.
   const [removed] = clones;
   if (removed !== undefined) return nextStep(all, removed);
   if (newest.isRemoved) return undefined;

@@ -21,30 +21,33 @@ export async function dataOf(
   return snapshot && (await send(exec, [snapshot.path], signal))?.written;
 }
 
-/** Reads only what has changed in either snapshot since their last common ancestor. Undefined when they have none. */
+/**
+ * Returns how two snapshots differ, given their lineages. Reads only what has changed in either since their last common
+ * ancestor. Undefined when they have none.
+ */
 export async function changesOf(
   exec: Exec,
-  base: readonly Dataset[],
+  baseLineage: readonly Dataset[],
   line: readonly Dataset[],
   signal?: AbortSignal,
 ): Promise<DeviceChanges | undefined> {
   // Only the names of n3x are unique. `zfs snapshot -r` gives one name to a snapshot of every volume.
   const names = new Set(line.map(({ name }) => name).filter((name) => name.startsWith('n3x_')));
-  const ancestor = base.find(({ name }) => names.has(name));
+  const ancestor = baseLineage.find(({ name }) => names.has(name));
   if (ancestor === undefined) return undefined;
   const since = async ([snapshot = ancestor]: readonly Dataset[]): Promise<Effect | undefined> =>
     snapshot.name === ancestor.name
       ? { written: [], freed: [] }
       : await send(exec, ['-i', ancestor.path, snapshot.path], signal);
-  const old = await since(base);
+  const old = await since(baseLineage);
   const now = old && (await since(line));
   if (old === undefined || now === undefined) return undefined;
   return { written: unite(old.written, now.written), holes: now.freed, baseHoles: subtract(old.freed, now.freed) };
 }
 
-async function send(exec: Exec, words: readonly string[], signal?: AbortSignal): Promise<Effect | undefined> {
+async function send(exec: Exec, args: readonly string[], signal?: AbortSignal): Promise<Effect | undefined> {
   const output = new SendStream();
   const options = { output, timeoutMs: SEND_TIMEOUT_MS, ...(signal && { signal }) };
-  await runTool(exec, ['zfs', 'send', '-c', '-L', ...words], options);
+  await runTool(exec, ['zfs', 'send', '-c', '-L', ...args], options);
   return output.effect();
 }

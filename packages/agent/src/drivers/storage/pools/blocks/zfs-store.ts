@@ -28,16 +28,19 @@ const PROPERTIES = ['volmode=dev', 'snapdev=hidden', 'com.sun:auto-snapshot=fals
 const STATE_COLUMNS = 'type,used,available,volmode,keystatus,encryptionroot,readonly,canmount,mounted,mountpoint';
 /** Lets udev look at all volumes again. Without its link, n3x cannot tell the device of a volume. */
 const RELINK = ['udevadm', 'trigger', '--action=change', '--subsystem-match=block', '--sysname-match=zd*'] as const;
-/** Ends the name of a snapshot that exists only while n3x reads it. */
-const PASSING = '_now';
+/** Suffix of a temporary snapshot, which exists only while n3x reads or clones it. */
+const TEMPORARY_SUFFIX = '_now';
 /** udev opens a device for a moment after each change. So n3x tries this often to destroy it, and waits this many ms. */
 const DESTROY_TRIES = 10;
 const DESTROY_WAIT_MS = 500;
-/** For so many ms, or until n3x changes something, one list of the datasets answers all questions. A replica has a dozen. */
+/**
+ * The list of datasets is cached for this many ms, or until n3x changes something. Making one replica needs the list a
+ * dozen times.
+ */
 const LISTED_MS = 2_000;
 
-/** Promotion renames snapshots. So the changes below one dataset happen one at a time. */
-const changers = new KeyedQueue();
+/** Serialises the changes below each dataset, because a promotion renames snapshots. */
+const changeQueue = new KeyedQueue();
 
 /** Devices as volumes of ZFS. */
 export class ZfsStore implements DeviceStore {
@@ -48,7 +51,7 @@ export class ZfsStore implements DeviceStore {
   /** The snapshots that each running read needs under their present names. */
   readonly #reads = new Set<readonly Dataset[]>();
   #listed: { readonly all: readonly Dataset[]; readonly untilMs: number } | undefined;
-  /** Counts the ends of changes. A list that one of them has overlapped is not kept. */
+  /** Counts completed changes. A list is not cached if a change completed while it was being read. */
   #changes = 0;
 
   /** `place` is the dataset that holds the volumes. */
@@ -94,10 +97,14 @@ export class ZfsStore implements DeviceStore {
     return { ...(degraded && { degraded }), ...(keptSpace && { keptSpace }) };
   }
 
+  /**
+   * Destroys what it can of the removed datasets. Returns a message if a ZFS hold or a foreign clone still keeps
+   * deleted data.
+   */
   async #keptSpace(): Promise<string | undefined> {
     if (!(await this.#datasets()).some(({ isRemoved }) => isRemoved)) return undefined;
     // A released hold frees its snapshot, and nothing else would remove the volume then.
-    await changers.run(this.place, () => this.#collect());
+    await changeQueue.run(this.place, () => this.#collectGarbage());
     const [oldest] = keptSnapshots(await this.#datasets());
     if (oldest === undefined) return undefined;
     const [, tag] = (await runTool(this.#exec, ['zfs', 'holds', '-H', oldest.path])).split('\t');
@@ -111,7 +118,8 @@ export class ZfsStore implements DeviceStore {
   }
 
   async sizes(wanted?: string): Promise<ReadonlyMap<string, DeviceSize>> {
-    // Each change waits for the disks. A poll behind a queue of them would make a busy pool count as failed.
+    // Try without the queue first. Each change waits for the disks, so a queued poll would make a busy pool count as
+    // failed.
     const sizes = sizesOf(await this.#datasets());
     if (wanted === undefined || sizes.has(wanted)) return sizes;
     // A list misses a snapshot that a promotion renames meanwhile.
@@ -135,7 +143,7 @@ export class ZfsStore implements DeviceStore {
   clone({ from, to }: DevicePair): Promise<void> {
     return this.#changing(async (all) => {
       const source = this.#device(all, from);
-      const origin = source.isSnapshot ? source.path : await this.#passing(source);
+      const origin = source.isSnapshot ? source.path : await this.#temporarySnapshot(source);
       await this.#zfs('clone', ...PROPERTIES, origin, `${this.place}/${to}`);
       if (!source.isSnapshot) await this.#zfs('destroy', '-d', origin);
     });
@@ -154,12 +162,12 @@ export class ZfsStore implements DeviceStore {
   }
 
   async activate(name: string): Promise<void> {
-    const isOld = await this.#changing(async (all) => {
+    const hadVolume = await this.#changing(async (all) => {
       const path = await this.#volume(all, name);
       return all.some((one) => one.path === path);
     });
     // udev makes no link when it cannot open a device, as during the import of a pool. It does not try again.
-    if (isOld) await runTool(this.#exec, RELINK);
+    if (hadVolume) await runTool(this.#exec, RELINK);
   }
 
   grow(name: string, bytes: number): Promise<void> {
@@ -170,10 +178,10 @@ export class ZfsStore implements DeviceStore {
     return this.#changing(async (all) => {
       const named = all.filter((one) => one.name === name && !one.isRemoved);
       const [snapshot, volume] = [true, false].map((is) => named.find(({ isSnapshot }) => isSnapshot === is));
-      // The snapshot goes first. While it lives, a crash must not leave it with a removed volume of the same name.
+      // Remove the snapshot first, so that a crash cannot leave a live snapshot with a removed volume of the same name.
       if (snapshot !== undefined) await this.#zfs('destroy', '-d', snapshot.path);
       if (volume !== undefined) await this.#zfs('set', `${REMOVED_PROPERTY}=yes`, volume.path);
-      await this.#collect(name);
+      await this.#collectGarbage(name);
     });
   }
 
@@ -193,7 +201,7 @@ export class ZfsStore implements DeviceStore {
   ): Promise<T> {
     const { line, old, needed } = await this.#changing(async (before) => {
       const device = this.#device(before, name);
-      const path = device.isSnapshot ? device.path : await this.#passing(device);
+      const path = device.isSnapshot ? device.path : await this.#temporarySnapshot(device);
       const all = device.isSnapshot ? before : await this.#datasets();
       const since = base === undefined ? undefined : findDevice(all, base);
       const line = lineage(all, path);
@@ -206,15 +214,15 @@ export class ZfsStore implements DeviceStore {
       return await read(line, old);
     } finally {
       this.#reads.delete(needed);
-      await changers.run(this.place, () => this.#collect());
+      await changeQueue.run(this.place, () => this.#collectGarbage());
     }
   }
 
   /**
-   * Destroys removed volumes and passing snapshots, including what a crash has left. Rejects only when it fails at the
-   * device `own`. Any other stays marked, and its own removal has failed and will be repeated.
+   * Destroys removed volumes and temporary snapshots, including what a crash has left. Rejects only when it fails at
+   * the device `own`. Any other device that fails stays marked, until its own failed removal is retried.
    */
-  async #collect(own?: string): Promise<void> {
+  async #collectGarbage(own?: string): Promise<void> {
     const failed = new Set<string>();
     let all = await this.#datasets();
     // A volume takes at most three steps, and one more for each snapshot.
@@ -222,7 +230,7 @@ export class ZfsStore implements DeviceStore {
       const [dataset, step] = this.#nextWork(all, failed) ?? [];
       if (dataset === undefined || step === undefined) return;
       try {
-        await this.#take(step, step.dataset.name === own ? DESTROY_TRIES : 1);
+        await this.#performStep(step, step.dataset.name === own ? DESTROY_TRIES : 1);
       } catch (error) {
         if (dataset.name === own) throw error;
         failed.add(dataset.path);
@@ -231,12 +239,18 @@ export class ZfsStore implements DeviceStore {
     }
   }
 
+  /**
+   * Returns the next dataset to clean up and the step for it. Skips failed datasets, and steps that would disturb a
+   * running read.
+   */
   #nextWork(all: readonly Dataset[], failed: ReadonlySet<string>): [Dataset, Step] | undefined {
     const needed = [...this.#reads].flat();
     for (const dataset of all) {
       const { isSnapshot, isRemoved, name, path } = dataset;
-      const isOver = isSnapshot ? !isRemoved && name.startsWith('n3x_') && name.endsWith(PASSING) : isRemoved;
-      if (!isOver || failed.has(path)) continue;
+      const isGarbage = isSnapshot
+        ? !isRemoved && name.startsWith('n3x_') && name.endsWith(TEMPORARY_SUFFIX)
+        : isRemoved;
+      if (!isGarbage || failed.has(path)) continue;
       const step: Step | undefined = isSnapshot ? { action: 'drop', dataset } : nextStep(all, dataset);
       if (step === undefined) continue;
       const renamed = step.action === 'promote' ? step.dataset.origin?.split('@')[0] : step.dataset.path;
@@ -245,7 +259,7 @@ export class ZfsStore implements DeviceStore {
     return undefined;
   }
 
-  async #take({ action, dataset }: Step, tries: number): Promise<void> {
+  async #performStep({ action, dataset }: Step, tries: number): Promise<void> {
     if (action === 'view') return await this.#view(dataset);
     if (action === 'drop') return await this.#zfs('destroy', '-d', dataset.path);
     for (let left = tries - 1; ; left -= 1) {
@@ -258,7 +272,7 @@ export class ZfsStore implements DeviceStore {
     }
   }
 
-  /** The path of a device's volume. A snapshot gets one if it has none. */
+  /** Returns the path of a device's volume. Creates the volume for a snapshot that has none. */
   async #volume(all: readonly Dataset[], name: string): Promise<string> {
     const device = this.#device(all, name);
     const path = `${this.place}/${name}`;
@@ -266,12 +280,13 @@ export class ZfsStore implements DeviceStore {
     return path;
   }
 
+  /** Clones a snapshot into the read-only volume that serves as its device. */
   #view({ path, name }: Dataset): Promise<void> {
     return this.#zfs('clone', ...PROPERTIES, '-o', 'readonly=on', path, `${this.place}/${name}`);
   }
 
-  async #passing(volume: Dataset): Promise<string> {
-    const path = `${volume.path}@${newDeviceName()}${PASSING}`;
+  async #temporarySnapshot(volume: Dataset): Promise<string> {
+    const path = `${volume.path}@${newDeviceName()}${TEMPORARY_SUFFIX}`;
     await this.#zfs('snapshot', path);
     return path;
   }
@@ -282,8 +297,9 @@ export class ZfsStore implements DeviceStore {
     return device;
   }
 
+  /** Runs `work` in the queue of changes, with the current list of datasets. */
   #changing<T>(work: (all: readonly Dataset[]) => Promise<T>): Promise<T> {
-    return changers.run(this.place, async () => work(await this.#datasets()));
+    return changeQueue.run(this.place, async () => work(await this.#datasets()));
   }
 
   async #datasets(): Promise<readonly Dataset[]> {
@@ -305,7 +321,10 @@ export class ZfsStore implements DeviceStore {
     });
   }
 
-  /** The words are from `libzfs_error_init` and `zfs_standard_error` of OpenZFS. It has one exit code for all of them. */
+  /**
+   * Explains a failure of `zfs list` whose cause is an absent or suspended store. OpenZFS has one exit code for all of
+   * them, so this matches the messages of its `libzfs_error_init` and `zfs_standard_error`.
+   */
   async #whyAbsent({ message }: DriverFailure): Promise<DriverFailure | undefined> {
     const { place } = this;
     const [pool = place] = place.split('/');
@@ -329,7 +348,7 @@ export class ZfsStore implements DeviceStore {
       : missing(`the ZFS pool ${pool} is not imported: run zpool import ${pool}`);
   }
 
-  async #zfs(...words: string[]): Promise<void> {
-    await runTool(this.#exec, ['zfs', ...words]).finally(() => this.#forgetList());
+  async #zfs(...args: string[]): Promise<void> {
+    await runTool(this.#exec, ['zfs', ...args]).finally(() => this.#forgetList());
   }
 }

@@ -36,7 +36,10 @@ export class SendStream extends Writable {
     done();
   }
 
-  /** Undefined unless the whole stream was understood. Without a base, a stream starts from zeros. */
+  /**
+   * Returns the written and freed ranges. Undefined unless the whole stream was understood. Without a base, a stream
+   * starts from zeros.
+   */
   effect(): Effect | undefined {
     return this.#state === 'ended' ? this.#list.effect() : undefined;
   }
