@@ -51,7 +51,7 @@ export class LogView {
     if (entries !== undefined && first !== undefined) {
       const kept = first.index - this.#baseIndex - 1;
       if (kept < 0 || kept > this.#entries.length) {
-        throw new Violation('log-matching', `entry ${first.index} leaves a gap after ${this.lastIndex}`);
+        throw new Violation('S1 log-matching', `entry ${first.index} leaves a gap after ${this.lastIndex}`);
       }
       if (kept < this.#entries.length) this.#entries.length = kept;
       for (const entry of entries) this.#entries.push(entry);

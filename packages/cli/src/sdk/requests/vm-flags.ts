@@ -297,7 +297,7 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
         all((_, names) => [...new Set(names)].sort()),
       )
       .removedBy('none'),
-    flag('--after-timeout <duration>', 'start anyway after waiting this long for --start-after (default: 5m)')
+    flag('--after-timeout <duration>', 'start anyway after waiting this long for --after (default: 5m)')
       .sets('spec', 'afterTimeoutSeconds', SECONDS)
       .removedBy('default'),
   ],
