@@ -11,6 +11,7 @@ import { arbitraryMirrorHistory } from '@n3x/core/machine/mirror/test-arbitrary'
 import { playLiveMigration } from '@n3x/core/machine/move/test-live';
 import { playNetboot } from '@n3x/core/machine/netboot/test-cluster';
 import { playLan } from '@n3x/core/machine/network/test-lan';
+import { playRunningChanges } from '@n3x/core/machine/pending/test-cluster';
 import { SampleCluster } from '@n3x/core/machine/sample';
 import { arbitraryDataHistory } from '@n3x/core/machine/snapshot/test-arbitrary';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -90,7 +91,7 @@ t.test('the random commands have every kind of effect', (t) => {
   if (noted.ok && noted.changed) effects.add('hostRefusal');
   const resumed = new SampleCluster().apply({ type: 'clusterResumed' });
   if (resumed.ok && resumed.changed) effects.add('clusterResumed');
-  for (const type of [...playLostChanges(), ...playPoolMove()]) effects.add(type);
+  for (const type of [...playLostChanges(), ...playPoolMove(), ...playRunningChanges()]) effects.add(type);
   if (invitesDevice()) effects.add('keyInvite');
   // Every new command makes the others rarer.
   for (let seed = 1; seed <= 40 && missing().length > 0; seed++) {

@@ -41,3 +41,18 @@ export class RunningCluster extends DataCluster {
     return this.last.objectChanges.flatMap(({ object }) => (object?.kind === 'event' ? object.reason : []));
   }
 }
+
+/** Turns failover on for a running VM, and restores its snapshot. Returns the types of the commands that have changed something. */
+export function playRunningChanges(): ReadonlySet<string> {
+  const fenced = new RunningCluster();
+  fenced.must(fenced.update({ failover: 'restart', maxLossSeconds: 900 }));
+  fenced.must(fenced.confirm());
+
+  const restored = new RunningCluster();
+  const { name, uid } = restored.db;
+  restored.run({ type: 'vmSnapshot', name });
+  restored.run({ type: 'vmRestore', name, snapshot: restored.all('user')[0]?.id ?? '', restart: true });
+  restored.report({ phase: 'stopped', pid: undefined });
+  restored.run({ type: 'vmStoppedForRestore', hostId: 1, name, uid });
+  return new Set([...fenced.effects, ...restored.effects]);
+}
