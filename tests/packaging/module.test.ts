@@ -66,7 +66,7 @@ t.test('systemd understands every line of it', async (t) => {
   const rated = spawnSync('systemd-analyze', ['security', '--offline=yes', limit, path], { encoding: 'utf8' });
   t.equal(rated.status, 0, rated.stdout.slice(-200));
   const manual = await readFile(join(ROOT, 'docs/concepts/security.md'), 'utf8');
-  t.match(manual, `${(EXPOSURE_MAX / 10).toFixed(1)} with`, 'the manual has the figure');
+  t.match(manual, `exposure as ${(EXPOSURE_MAX / 10).toFixed(1)}.`, 'the manual has the figure');
 });
 
 t.test('a restart follows only what a reload cannot apply', async (t) => {

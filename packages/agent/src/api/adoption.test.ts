@@ -63,6 +63,12 @@ t.test('another host answers for what is on it', async (t) => {
   const adopt = () => call(one.socket, 'POST', '/v1/hosts/n2/adopt', { vm: 'web' });
   one.host.tunnels = null;
   t.match(await adopt(), { status: 502, json: { error: { code: 'N3X_UNREACHABLE', message: /host n2/ } } });
+  one.host.tunnels = async () => tunnelPair()[0];
+  t.match(
+    await call(one.socket, 'POST', '/v1/hosts/n2/adopt', { vm: 'web' }, { 'n3x-timeout-ms': '100' }),
+    { status: 504, json: { error: { details: { outcome: 'unknown' } } } },
+    'a silent host may have acted',
+  );
   one.host.tunnels = async () => {
     const [here, there] = tunnelPair();
     two.host.server?.accept(there, { via: 'tunnel', hostId: 1 });

@@ -143,7 +143,8 @@ export async function firstAnswer(
     });
     const timer = setTimeout(() => {
       const message = `the other host did not answer within ${timeoutMs} ms`;
-      outgoing.destroy(new N3xError('N3X_TIMEOUT', message, { details: { outcome: 'none' } }));
+      const outcome = method === 'GET' ? 'none' : 'unknown';
+      outgoing.destroy(new N3xError('N3X_TIMEOUT', message, { details: { outcome } }));
     }, timeoutMs);
     outgoing.once('response', (answer) => {
       clearTimeout(timer);
